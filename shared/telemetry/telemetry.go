@@ -106,38 +106,20 @@ func cut(s string, n int) string {
 	return fmt.Sprintf("%s… (%d bytes more)", short, len(s)-end)
 }
 
-type attrsKey struct{}
-
-// With returns a context whose log records contain attrs, after the attributes that ctx already has.
-func With(ctx context.Context, attrs ...slog.Attr) context.Context {
-	old, _ := ctx.Value(attrsKey{}).([]slog.Attr)
-	return context.WithValue(ctx, attrsKey{}, append(old[:len(old):len(old)], attrs...))
-}
+type requestKey struct{}
 
 // WithRequest returns a context whose log records contain the id of the request being served.
-func WithRequest(ctx context.Context, id string) context.Context { return &requestContext{ctx, id} }
-
-// requestContext makes the attribute only for requests that log something.
-type requestContext struct {
-	context.Context
-	id string
+func WithRequest(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, requestKey{}, id)
 }
 
-func (c *requestContext) Value(key any) any {
-	if key != (attrsKey{}) {
-		return c.Context.Value(key)
-	}
-	old, _ := c.Context.Value(key).([]slog.Attr)
-	return append(old[:len(old):len(old)], slog.Any("request", Safe(c.id)))
-}
-
-// contextHandler adds the context's attributes to records.
+// contextHandler adds the id of the context's request to records.
 type contextHandler struct{ slog.Handler }
 
 func (h *contextHandler) Handle(ctx context.Context, r slog.Record) error {
-	if attrs, ok := ctx.Value(attrsKey{}).([]slog.Attr); ok {
+	if id, ok := ctx.Value(requestKey{}).(string); ok {
 		r = r.Clone()
-		r.AddAttrs(attrs...)
+		r.AddAttrs(slog.Any("request", Safe(id)))
 	}
 	return h.Handler.Handle(ctx, r)
 }

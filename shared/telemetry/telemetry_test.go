@@ -30,10 +30,9 @@ func TestNewLoggerRefuses(t *testing.T) {
 }
 
 func TestContext(t *testing.T) {
-	ctx := With(WithRequest(t.Context(), "r1"), slog.String("job", "j1"))
-	With(ctx, slog.String("job", "j2")) // must not change ctx
+	ctx := WithRequest(t.Context(), "r1")
 	got := line(t, FormatText, func(l *slog.Logger) { l.With("site", "paris").InfoContext(ctx, "lease") })
-	if !strings.HasSuffix(got, "level=INFO msg=lease site=paris request=r1 job=j1\n") {
+	if !strings.HasSuffix(got, "level=INFO msg=lease site=paris request=r1\n") {
 		t.Errorf("line %q", got)
 	}
 }
