@@ -217,7 +217,7 @@ func TestFollowerFromSnapshot(t *testing.T) {
 	var restored atomic.Int64
 	for _, n := range nodes {
 		n.tune = func(c *Config) {
-			c.TrailingLogs, c.segmentBytes = 1, 4096
+			shortLog(c)
 			c.Restored = func() { restored.Add(1) }
 		}
 	}
@@ -233,6 +233,9 @@ func TestFollowerFromSnapshot(t *testing.T) {
 	propose(t, leader.replica, "after")
 	away.start(t)
 	if err := away.replica.WaitRead(within(t, 20*time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	if err := away.replica.WaitIndex(within(t, 20*time.Second), propose(t, leader.replica, "from the log")); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := away.machine.commands(), leader.machine.commands(); !slices.Equal(got, want) {

@@ -16,7 +16,7 @@ import (
 
 // FormatVersion is the version of the data folder's layout. It grows with each change after which this program
 // cannot use an older folder, or an older program a new one.
-const FormatVersion = 4
+const FormatVersion = 5
 
 var (
 	// ErrLocked means that another process uses the data folder.
@@ -27,7 +27,7 @@ var (
 	ErrNewer = errors.New("data folder was written by a newer version of consort")
 	// ErrOlder means that the data folder was written by an older version, which this one cannot read.
 	ErrOlder = errors.New("data folder was written by an older version of consort")
-	// ErrCorrupt means that the data folder's FORMAT file cannot be read.
+	// ErrCorrupt means that the data folder's FORMAT file, or an entry of its log, cannot be read.
 	ErrCorrupt = errors.New("data folder is corrupt")
 )
 

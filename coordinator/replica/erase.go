@@ -13,8 +13,8 @@ import (
 // erasePause is the pause between attempts to remove the entries from the log.
 const erasePause = time.Second
 
-// Erase removes all earlier entries and snapshots from this node's disk. Only a new snapshot remains, with the state
-// that they produced.
+// Erase removes all earlier entries and snapshots from this node's disk. Only a new snapshot remains, which refers
+// to the state.
 //
 // The log removes a file only when all its entries are removed, and on a quiet node the last file would stay for
 // months. So the next entry is stored with padding that fills the file. Erase waits for that entry.
@@ -81,25 +81,17 @@ func (l *logStore) padNext(bytes int) <-chan uint64 {
 	return f.index
 }
 
-// storePadded stores entries, and adds padding to the last one if it was requested. It does not change the caller's
-// entries, which are also sent to other nodes.
+// storePadded stores entries, and adds padding to the last one if it was requested.
 func (l *logStore) storePadded(logs []*raft.Log) error {
 	f := l.nextPadding.Swap(nil)
 	if f == nil {
 		return l.LogStore.StoreLogs(logs)
 	}
-	last := *logs[len(logs)-1]
-	last.Extensions = make([]byte, f.bytes)
-	err := l.LogStore.StoreLogs(append(logs[:len(logs)-1:len(logs)-1], &last))
+	last := logs[len(logs)-1]
+	last.Extensions = append(last.Extensions, make([]byte, f.bytes)...)
+	err := l.LogStore.StoreLogs(logs)
 	if err == nil {
 		f.index <- last.Index
 	}
-	return err
-}
-
-// GetLog reads an entry without its padding.
-func (l *logStore) GetLog(index uint64, log *raft.Log) error {
-	err := l.LogStore.GetLog(index, log)
-	log.Extensions = nil
 	return err
 }

@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,11 +14,9 @@ type fsm struct {
 	machine  StateMachine
 	applied  uint64 // index of the last entry in the state
 	received uint64 // index of the last entry that Raft has passed since the start
-}
 
-// errReplaying means that Raft still passes entries that the state has from before the restart. Raft would give a
-// snapshot the index of the last entry it passed, but the state contains later ones.
-var errReplaying = errors.New("entries from before the restart are still being replayed")
+	wantsCopy atomic.Bool // snapshots contain the state; otherwise they are references
+}
 
 // notApplied is the result of an entry that was not passed to the state machine.
 type notApplied struct{}
@@ -88,19 +86,24 @@ func (f *fsm) setApplied(index uint64) {
 // Apply is part of Raft's interface, but Raft calls ApplyBatch instead.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// Snapshot returns the current state. Raft then calls Persist, while later entries are applied.
+// Snapshot returns the current state, or a reference to it. Raft then calls Persist, while later entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.replica.Err(); err != nil {
 		return nil, err
 	}
 	if f.received < f.applied {
-		return nil, errReplaying
+		// Raft still passes entries that the state has from before the restart. It would give the snapshot the index of the
+		// last one, but the state contains later ones.
+		return nil, raft.ErrNothingNewToSnapshot
+	}
+	if !f.wantsCopy.Load() {
+		return reference{}, nil
 	}
 	s, err := f.machine.Snapshot()
 	if err != nil {
 		return nil, fmt.Errorf("begin snapshot: %w", err)
 	}
-	return &raftSnapshot{snapshot: s, written: f.replica.metrics.snapshotWritten}, nil
+	return stateCopy{s}, nil
 }
 
 // Restore replaces the state by a snapshot, at a start or when the leader has sent one.
@@ -109,7 +112,7 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	if err := f.machine.Restore(source); err != nil {
 		return fmt.Errorf("restore state: %w", err)
 	}
-	applied, _ := f.machine.Applied()
+	applied := lastInState(f.machine)
 	f.received = applied
 	f.setApplied(applied)
 	if f.replica.cfg.Restored != nil {
@@ -118,20 +121,9 @@ func (f *fsm) Restore(source io.ReadCloser) error {
 	return nil
 }
 
-// raftSnapshot writes a snapshot of the state machine into a file of Raft.
-type raftSnapshot struct {
-	snapshot Snapshot
-	written  func(bytes int64)
+// lastInState returns the index of the last command or configuration in the state.
+func lastInState(m StateMachine) uint64 {
+	command, _ := m.Applied()
+	configuration, _ := m.Configuration()
+	return max(command, configuration)
 }
-
-// Persist writes the snapshot. Raft closes the sink, or cancels it after an error.
-func (s *raftSnapshot) Persist(sink raft.SnapshotSink) error {
-	n, err := s.snapshot.WriteTo(sink)
-	if err != nil {
-		return fmt.Errorf("write snapshot: %w", err)
-	}
-	s.written(n)
-	return nil
-}
-
-func (s *raftSnapshot) Release() { s.snapshot.Close() }

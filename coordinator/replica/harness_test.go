@@ -29,6 +29,7 @@ type machine struct {
 	state    machineState
 	batches  [][]uint64 // indexes of the entries in each call of ApplyBatch
 	restores int
+	copies   int // calls of Snapshot
 }
 
 type machineState struct {
@@ -67,8 +68,14 @@ func (m *machine) ApplyBatch(entries []Entry) ([]any, error) {
 func (m *machine) StoreConfiguration(index uint64, configuration []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state.Index, m.state.Configuration = index, index
+	m.state.Configuration = index
 	return nil
+}
+
+func (m *machine) Configuration() (uint64, []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.Configuration, nil
 }
 
 func (m *machine) Applied() (uint64, uint64) {
@@ -99,6 +106,7 @@ func (m *machine) commands() []string {
 func (m *machine) Snapshot() (Snapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.copies++
 	data, err := json.Marshal(m.state)
 	return &machineSnapshot{data}, err
 }

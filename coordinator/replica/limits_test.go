@@ -162,7 +162,7 @@ func TestSharedCall(t *testing.T) {
 func TestNoSnapshotWhileReplaying(t *testing.T) {
 	f := &fsm{replica: new(Replica), machine: new(machine), applied: 5}
 	f.ApplyBatch([]*raft.Log{{Index: 4, Type: raft.LogCommand}})
-	if _, err := f.Snapshot(); !errors.Is(err, errReplaying) {
+	if _, err := f.Snapshot(); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		t.Errorf("Snapshot at entry 4 of a state of 5: %v", err)
 	}
 }

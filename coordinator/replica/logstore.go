@@ -92,7 +92,7 @@ func (l *logStore) failAllWrites(err error) error {
 func (l *logStore) writeLoop() {
 	defer close(l.writerEnded)
 	for r := range l.requests {
-		r.done <- l.storePadded(r.logs)
+		r.done <- l.storePadded(withChecksums(r.logs))
 	}
 }
 

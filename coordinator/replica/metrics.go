@@ -32,7 +32,7 @@ func newMetrics(r *Replica) (*metrics, error) {
 		logSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "consort_raft_log_write_seconds",
 			Help: "Time to write and sync one batch of log entries.", Buckets: latency}),
 		snapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "consort_raft_snapshot_bytes",
-			Help: "Size of the last snapshot taken since the start."}),
+			Help: "Size of the last copy of the state that was made for another node."}),
 		snapshotTime: prometheus.NewGauge(prometheus.GaugeOpts{Name: "consort_raft_snapshot_timestamp_seconds",
 			Help: "When the last snapshot since the start was taken."}),
 	}
@@ -116,8 +116,3 @@ func outcomeName(err error) string {
 }
 
 func (m *metrics) logWritten(took time.Duration) { m.logSeconds.Observe(took.Seconds()) }
-
-func (m *metrics) snapshotWritten(bytes int64) {
-	m.snapshotBytes.Set(float64(bytes))
-	m.snapshotTime.SetToCurrentTime()
-}

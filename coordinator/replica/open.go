@@ -22,23 +22,27 @@ const (
 	snapshotsKept = 2
 	// entriesCached is how many of the last entries stay in memory for followers.
 	entriesCached = 1024
+	// maxBatch is how many entries are sent, or applied, together.
+	maxBatch = 256
 	// restoreAdvice tells the operator what to do when data was lost. A single node has the only copy.
 	restoreAdvice = "restore the whole data folder from one backup"
 )
 
 // Open starts the node's part in the cluster. It first checks that log and snapshots in Dir match the state. If not, it
-// changes nothing and returns ErrInconsistent, ErrForeign, ErrNewer, ErrLocked or ErrCorrupt.
+// changes nothing and returns ErrInconsistent, ErrForeign, ErrNewer, ErrLocked or ErrCorrupt. The entries before the
+// newest snapshot are checked in the background, and the node fails if one is damaged.
 func Open(cfg Config) (*Replica, error) {
 	if err := cfg.setDefaults(); err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		cfg:       cfg,
-		appending: make(chan struct{}, 1),
-		inFlight:  make(chan struct{}, cfg.MaxInFlight),
-		raftCalls: make(chan struct{}, 16),
-		hooksSet:  make(chan struct{}),
-		failed:    make(chan struct{}),
+		cfg:          cfg,
+		appending:    make(chan struct{}, 1),
+		inFlight:     make(chan struct{}, cfg.MaxInFlight),
+		snapshotting: make(chan struct{}, 1),
+		raftCalls:    make(chan struct{}, 16),
+		hooksSet:     make(chan struct{}),
+		failed:       make(chan struct{}),
 	}
 	r.logSize.due = make(chan struct{}, 1)
 	r.stopRaft = sync.OnceValue(func() error { return r.raft.Shutdown().Error() })
@@ -61,7 +65,7 @@ func (r *Replica) openParts() (err error) {
 	if err := r.openLog(); err != nil {
 		return err
 	}
-	applied, _ := r.cfg.Machine.Applied()
+	applied := lastInState(r.cfg.Machine)
 	r.applied.advance(applied)
 	r.fsm = &fsm{replica: r, machine: r.cfg.Machine, applied: applied}
 	r.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -70,7 +74,7 @@ func (r *Replica) openParts() (err error) {
 		MaxRPCsInFlight:         1, // with more, a follower whose disk stalled may never catch up
 		MsgpackUseNewTimeFormat: true,
 	})
-	return r.startRaft(applied)
+	return r.startRaft()
 }
 
 // openLog opens the Raft log and the snapshots.
@@ -91,11 +95,18 @@ func (r *Replica) openLog() (err error) {
 	return nil
 }
 
-func (r *Replica) startRaft(applied uint64) error {
-	snapshot, err := r.checkHistory(applied)
+func (r *Replica) startRaft() error {
+	h, err := r.readHistory()
 	if err != nil {
 		return err
 	}
+	if err := r.checkHistory(h); err != nil {
+		return err
+	}
+	if err := r.catchUpWithReference(h); err != nil {
+		return err
+	}
+
 	cached, err := raft.NewLogCache(entriesCached, r.logStore)
 	if err != nil {
 		return fmt.Errorf("make log cache: %w", err)
@@ -103,15 +114,20 @@ func (r *Replica) startRaft(applied uint64) error {
 	notify := make(chan bool, 1)
 	conf := r.raftConfig(notify)
 	// The state is on disk too, so a snapshot is restored only if it is newer.
-	conf.NoSnapshotRestoreOnStart = applied >= snapshot
+	conf.NoSnapshotRestoreOnStart = r.applied.load() >= h.snapshot.Index
 	if err := r.bootstrapNew(conf, cached); err != nil {
 		return err
 	}
-	if r.raft, err = raft.NewRaft(conf, r.fsm, cached, r.wal, r.snapshots, r.transport); err != nil {
+
+	r.snapshotting <- struct{}{} // sending a snapshot needs r.raft
+	defer func() { <-r.snapshotting }()
+	r.raft, err = raft.NewRaft(conf, r.fsm, cached, r.wal, snapshotStore{r.snapshots}, snapshotSender{r.transport, r})
+	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
 	r.raftForMetrics.Store(r.raft)
 	r.startLoops(notify)
+	r.wg.Go(func() { r.checkOldEntries(h) })
 	return nil
 }
 
@@ -123,83 +139,13 @@ func (r *Replica) raftConfig(notify chan<- bool) *raft.Config {
 	conf.HeartbeatTimeout = r.cfg.ElectionTimeout
 	conf.ElectionTimeout = r.cfg.ElectionTimeout
 	conf.LeaderLeaseTimeout = r.cfg.ElectionTimeout / 2
-	conf.MaxAppendEntries = 256
+	conf.MaxAppendEntries = maxBatch
 	conf.BatchApplyCh = true
 	conf.NoLegacyTelemetry = true
 	conf.TrailingLogs = r.cfg.TrailingLogs
 	conf.SnapshotThreshold = math.MaxUint64 // never: see snapshotLoop
 	conf.SnapshotInterval = 24 * time.Hour
 	return conf
-}
-
-// checkHistory checks that log, snapshots and state match, and returns the index of the newest snapshot. Raft would not
-// notice a missing log: it would give new commands indexes from 1 on, and the state would skip them as already applied.
-func (r *Replica) checkHistory(applied uint64) (snapshot uint64, err error) {
-	snapshots, err := r.snapshots.List()
-	if err != nil {
-		return 0, fmt.Errorf("list snapshots: %w", err)
-	}
-	if len(snapshots) > 0 {
-		snapshot = snapshots[0].Index
-	}
-	first, err := r.wal.FirstIndex()
-	if err != nil {
-		return 0, fmt.Errorf("read Raft log: %w", err)
-	}
-	last, err := r.wal.LastIndex()
-	if err != nil {
-		return 0, fmt.Errorf("read Raft log: %w", err)
-	}
-	if applied > max(snapshot, last) {
-		return 0, fmt.Errorf("%w: the state has entry %d, but the log in %s ends at entry %d "+
-			"and the newest snapshot is of entry %d; %s",
-			ErrInconsistent, applied, r.cfg.Dir, last, snapshot, restoreAdvice)
-	}
-	if first > snapshot+1 {
-		return 0, fmt.Errorf("%w: the log in %s begins at entry %d, but the newest snapshot is of entry %d; %s",
-			ErrInconsistent, r.cfg.Dir, first, snapshot, restoreAdvice)
-	}
-	if err := r.checkTerm(first, last); err != nil {
-		return 0, err
-	}
-	r.addLogBytes(r.estimateLog(max(first, snapshot+1), last))
-	return snapshot, nil
-}
-
-// checkTerm checks that the last entry in the state has the same term in the log.
-func (r *Replica) checkTerm(first, last uint64) error {
-	index, term := r.cfg.Machine.Applied()
-	if index == 0 || index < first || index > last {
-		return nil
-	}
-	var entry raft.Log
-	if err := r.wal.GetLog(index, &entry); err != nil {
-		return fmt.Errorf("read entry %d of the Raft log in %s: %w", index, r.cfg.Dir, err)
-	}
-	if entry.Type == raft.LogCommand && entry.Term != term {
-		return fmt.Errorf("%w: entry %d has term %d in the state, but term %d in the log in %s; %s",
-			ErrInconsistent, index, term, entry.Term, r.cfg.Dir, restoreAdvice)
-	}
-	return nil
-}
-
-// estimateLog estimates the bytes of the entries from first to last, from a sample.
-func (r *Replica) estimateLog(first, last uint64) int64 {
-	if last == 0 || first > last {
-		return 0
-	}
-	const samples = 64
-	n := last - first + 1
-	step := max(n/samples, 1)
-	var bytes, read int64
-	for i := first; i <= last; i += step {
-		var entry raft.Log
-		if err := r.logStore.GetLog(i, &entry); err == nil { // Raft itself reports errors
-			bytes += entryBytes(&entry)
-			read++
-		}
-	}
-	return bytes / max(read, 1) * int64(n)
 }
 
 // bootstrapNew stores the voters of a new cluster, if there is no log yet.

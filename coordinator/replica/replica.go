@@ -52,9 +52,11 @@ type StateMachine interface {
 	ApplyBatch(entries []Entry) ([]any, error)
 	// StoreConfiguration stores Raft's configuration, as encoded by Raft, with the index of its entry.
 	StoreConfiguration(index uint64, configuration []byte) error
-	// Applied returns index and term of the last entry in the state, zeros if it is empty.
+	// Configuration returns what StoreConfiguration has stored last, 0 and nil if nothing.
+	Configuration() (index uint64, configuration []byte)
+	// Applied returns index and term of the last command in the state, zeros if it is empty.
 	Applied() (index, term uint64)
-	// Snapshot returns the current state. It must be cheap.
+	// Snapshot returns the current state, for a follower that is far behind. It must be cheap.
 	Snapshot() (Snapshot, error)
 	// Restore replaces the state by a snapshot. After an error the old state must be unchanged.
 	Restore(io.Reader) error
@@ -96,8 +98,6 @@ type Config struct {
 	// EncodeResult and DecodeResult convert results of ApplyBatch that the leader returns to another node.
 	EncodeResult func(any) ([]byte, error)
 	DecodeResult func([]byte) (any, error)
-	// StateBytes returns the size of the state on disk: the larger the state, the rarer are snapshots. Nil: unknown.
-	StateBytes func() int64
 	// Restored is called after a snapshot has replaced the state, so that readers can read it again. May be nil.
 	Restored func()
 	// WallClock is this node's wall clock. Nil: time.Now.
@@ -117,11 +117,8 @@ type Config struct {
 	WriteTimeout time.Duration
 	// ElectionTimeout is how long a leader may be silent before the others elect a new one. 0 means 1 s.
 	ElectionTimeout time.Duration
-	// SnapshotBytes is how much the log grows before a snapshot is taken, or half of StateBytes if that is more. 0
-	// means 64 MiB.
+	// SnapshotBytes is how much the log grows before a snapshot is taken. A start reads that much. 0 means 4 MiB.
 	SnapshotBytes int64
-	// SnapshotInterval is the shortest time between such snapshots. 0 means 10 min.
-	SnapshotInterval time.Duration
 	// TrailingLogs is how many entries before a snapshot stay in the log, for slow followers. 0 means 200,000.
 	TrailingLogs uint64
 
@@ -144,8 +141,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.LeaderWait, 5*time.Second)
 	setDefault(&c.WriteTimeout, 10*time.Second)
 	setDefault(&c.ElectionTimeout, time.Second)
-	setDefault(&c.SnapshotBytes, 64<<20)
-	setDefault(&c.SnapshotInterval, 10*time.Minute)
+	setDefault(&c.SnapshotBytes, 4<<20)
 	setDefault(&c.TrailingLogs, 200_000)
 	setDefault(&c.segmentBytes, 16<<20)
 	return nil
@@ -175,6 +171,7 @@ type Replica struct {
 	fsm           *fsm
 	applied       reachedIndex               // of the last command or configuration in the state
 	logSize       logGrowth                  // since the last snapshot
+	snapshotting  chan struct{}              // a lock: held while a snapshot is taken or sent
 	leadership    atomic.Pointer[leadership] // nil unless this node leads and its LeaderStarted was applied
 	leaderChanged broadcast                  // another leader, or another value of leadership
 

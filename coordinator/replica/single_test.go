@@ -11,8 +11,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestProposeAndRestart(t *testing.T) {
@@ -68,55 +66,6 @@ func TestConcurrentProposals(t *testing.T) {
 	slices.Sort(got)
 	if len(got) != clients*each || len(slices.Compact(got)) != clients*each {
 		t.Errorf("%d commands, want %d different ones", len(got), clients*each)
-	}
-}
-
-// TestSnapshots: a snapshot shortens the log. A start restores it only if the state is older.
-func TestSnapshots(t *testing.T) {
-	n := cluster(t, 1)[0]
-	n.tune = func(c *Config) {
-		c.TrailingLogs = 1
-		c.SnapshotBytes, c.SnapshotInterval = 4<<10, time.Millisecond
-		c.StateBytes = func() int64 { return 16 << 10 }
-		c.Registerer = prometheus.NewRegistry()
-	}
-	r := n.start(t)
-	old := machineState{}
-	for i := range 200 {
-		propose(t, r, fmt.Sprintf("%d %s", i, bytes.Repeat([]byte("x"), 100)))
-		if i == 10 {
-			n.machine.mu.Lock()
-			old = n.machine.state
-			old.Commands = slices.Clone(old.Commands)
-			n.machine.mu.Unlock()
-		}
-	}
-	eventually(t, "a snapshot of its own accord", func() bool {
-		list, err := r.snapshots.List()
-		return err == nil && len(list) > 0
-	})
-	if err := r.Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if first, _ := r.wal.FirstIndex(); first < 100 {
-		t.Errorf("the log still begins at %d", first)
-	}
-	want := n.machine.commands()
-	n.stop(t)
-
-	n.start(t)
-	propose(t, n.replica, "more")
-	if n.machine.restores != 0 {
-		t.Error("a state that was up to date was restored")
-	}
-	n.stop(t)
-
-	n.machine.state = old // as if the disk had been put back
-	n.start(t)
-	propose(t, n.replica, "last")
-	if got, want := n.machine.commands(), append(want, "more", "last"); !slices.Equal(got, want) ||
-		n.machine.restores != 1 {
-		t.Errorf("after %d restores: %d commands, want %d", n.machine.restores, len(got), len(want))
 	}
 }
 

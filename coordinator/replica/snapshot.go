@@ -10,11 +10,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotRetryPause is the pause after a failed snapshot.
-const snapshotRetryPause = time.Minute
+const (
+	// snapshotPause is the shortest time between two snapshots.
+	snapshotPause = time.Second
+	// snapshotRetryPause is the pause after a failed snapshot.
+	snapshotRetryPause = time.Minute
+)
 
-// logGrowth counts the bytes of log since the last snapshot. A snapshot costs as much as the state is large, so it is
-// taken when the log has grown by a part of that.
+// reference is a snapshot without data. It only records that the state on disk contains all entries up to its index,
+// so that Raft can remove them from the log.
+type reference struct{}
+
+func (reference) Persist(raft.SnapshotSink) error { return nil }
+func (reference) Release()                        {}
+
+func isReference(snapshot *raft.SnapshotMeta) bool { return snapshot.Size == 0 }
+
+// logGrowth counts the bytes of log since the last snapshot.
 type logGrowth struct {
 	bytes atomic.Int64
 	due   chan struct{} // of capacity 1
@@ -50,31 +62,27 @@ func (r *Replica) snapshotLoop() {
 		case <-r.ctx.Done():
 			return
 		}
-		if r.logSize.bytes.Load() < r.snapshotLimit() {
-			pause.Reset(time.Second) // do not measure the state after each write
+		pause.Reset(snapshotPause)
+		if r.logSize.bytes.Load() < r.cfg.SnapshotBytes { // it became due while the last one was taken
 			continue
 		}
-		pause.Reset(r.cfg.SnapshotInterval)
 		if err := r.Snapshot(r.ctx); err != nil && r.ctx.Err() == nil {
 			r.cfg.Logger.Error("take a snapshot; will try again", "error", err)
-			pause.Reset(min(r.cfg.SnapshotInterval, snapshotRetryPause))
+			pause.Reset(snapshotRetryPause)
 		}
 	}
 }
 
-// snapshotLimit returns how many bytes the log may grow before a snapshot.
-func (r *Replica) snapshotLimit() int64 {
-	limit := r.cfg.SnapshotBytes
-	if r.cfg.StateBytes != nil {
-		limit = max(limit, r.cfg.StateBytes()/2)
-	}
-	return limit
-}
-
-// Snapshot takes a snapshot of this node's state and removes old entries from its log.
+// Snapshot takes a snapshot that refers to this node's state, and removes old entries from its log.
 func (r *Replica) Snapshot(ctx context.Context) error {
+	unlock, err := r.lockSnapshots(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
 	covered := r.logSize.bytes.Load()
-	err := await(ctx, func() error { return r.raft.Snapshot().Error() })
+	err = await(ctx, func() error { return r.raft.Snapshot().Error() })
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return nil
 	}
@@ -82,5 +90,16 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 		return fmt.Errorf("take a snapshot: %w", err)
 	}
 	r.logSize.bytes.Add(-covered)
+	r.metrics.snapshotTime.SetToCurrentTime()
 	return nil
+}
+
+// lockSnapshots waits until no snapshot is taken or sent.
+func (r *Replica) lockSnapshots(ctx context.Context) (unlock func(), err error) {
+	select {
+	case r.snapshotting <- struct{}{}:
+		return func() { <-r.snapshotting }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }

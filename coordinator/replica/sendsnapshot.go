@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+)
+
+// stateCopy is a snapshot with the whole state, for a follower that needs entries which the log no longer has.
+type stateCopy struct{ Snapshot }
+
+// Persist writes the snapshot. Raft closes the sink, or cancels it after an error.
+func (s stateCopy) Persist(sink raft.SnapshotSink) error {
+	if _, err := s.WriteTo(sink); err != nil {
+		return fmt.Errorf("write snapshot: %w", err)
+	}
+	return nil
+}
+
+func (s stateCopy) Release() { s.Close() }
+
+// snapshotStore returns snapshots as openSnapshot, for snapshotSender.
+type snapshotStore struct{ *raft.FileSnapshotStore }
+
+// openSnapshot is the data of a snapshot, with the description that Raft has received for it.
+type openSnapshot struct {
+	io.ReadCloser
+	meta *raft.SnapshotMeta
+}
+
+func (s snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, data, err := s.FileSnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, openSnapshot{data, meta}, nil
+}
+
+// snapshotSender is Raft's transport. In place of a reference, it sends a copy of the current state.
+type snapshotSender struct {
+	*raft.NetworkTransport
+	replica *Replica
+}
+
+// InstallSnapshot sends a snapshot to a follower. No other snapshot is taken meanwhile, so the log keeps the entries
+// that follow it.
+func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAddress,
+	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
+	// Raft tries every few seconds while a follower is off. That must not copy the state each time.
+	conn, err := s.replica.cfg.Peer.Raft().Dial(string(address), s.replica.cfg.Timeout)
+	if err != nil {
+		return err
+	}
+	conn.Close()
+
+	unlock, err := s.replica.lockSnapshots(s.replica.ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	if meta := data.(openSnapshot).meta; isReference(meta) {
+		copied, err := s.replica.copyState()
+		if err != nil {
+			return fmt.Errorf("copy the state for node %s: %w", id, err)
+		}
+		defer copied.Close()
+		data, *meta = copied, *copied.meta // Raft then continues with the entry after meta.Index
+		request.LastLogIndex, request.LastLogTerm, request.Size = meta.Index, meta.Term, meta.Size
+		request.Configuration, request.ConfigurationIndex = raft.EncodeConfiguration(meta.Configuration), meta.ConfigurationIndex
+	}
+	return s.NetworkTransport.InstallSnapshot(id, address, request, response, data)
+}
+
+// copyState takes a snapshot with the whole state, and opens it. The caller has locked the snapshots.
+func (r *Replica) copyState() (openSnapshot, error) {
+	r.fsm.wantsCopy.Store(true)
+	defer r.fsm.wantsCopy.Store(false)
+	future := r.raft.Snapshot()
+	if err := await(r.ctx, future.Error); err != nil {
+		return openSnapshot{}, err
+	}
+	meta, data, err := future.Open()
+	if err != nil {
+		return openSnapshot{}, err
+	}
+	r.metrics.snapshotBytes.Set(float64(meta.Size))
+	return openSnapshot{data, meta}, nil
+}

@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func shortLog(c *Config) { c.TrailingLogs, c.segmentBytes = 1, 4096 }
+
+// proposeMany proposes commands of a kilobyte, which begin with "NAME 0 ", "NAME 1 " and so on.
+func proposeMany(t *testing.T, r *Replica, name string) {
+	t.Helper()
+	for i := range 30 {
+		propose(t, r, fmt.Sprintf("%s %d %s", name, i, strings.Repeat("x", 1000)))
+	}
+}
+
+func snapshot(t *testing.T, r *Replica) {
+	t.Helper()
+	if err := r.Snapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestReferences: the log stays short by itself, and the state is neither copied nor restored for that.
+func TestReferences(t *testing.T) {
+	n := cluster(t, 1)[0]
+	n.tune = func(c *Config) { shortLog(c); c.SnapshotBytes = 4 << 10 }
+	proposeMany(t, n.start(t), "old")
+	eventually(t, "a short log", func() bool { first, _ := n.replica.wal.FirstIndex(); return first > 20 })
+	want := append(n.machine.commands(), "more")
+	n.stop(t)
+
+	propose(t, n.start(t), "more")
+	n.stop(t)
+	if m := n.machine; m.copies != 0 || m.restores != 0 || !slices.Equal(m.commands(), want) {
+		t.Errorf("%d copies, %d restores, %d of %d commands", m.copies, m.restores, len(m.commands()), len(want))
+	}
+}
+
+// loseChanges takes a snapshot, stops the node, and puts back an earlier state. It returns all commands.
+func loseChanges(t *testing.T, n *node) []string {
+	t.Helper()
+	propose(t, n.start(t), "first")
+	n.stop(t)
+	old := n.machine.state
+	proposeMany(t, n.start(t), "lost")
+	snapshot(t, n.replica)
+	n.stop(t)
+	all := n.machine.commands()
+	n.machine.state = old
+	return all
+}
+
+func TestStateBehindReference(t *testing.T) {
+	t.Run("the log has the entries", func(t *testing.T) {
+		n := cluster(t, 1)[0]
+		want := append(loseChanges(t, n), "last")
+		propose(t, n.start(t), "last")
+		if got := n.machine.commands(); !slices.Equal(got, want) {
+			t.Errorf("%d commands, want %d", len(got), len(want))
+		}
+	})
+	t.Run("the entries were removed", func(t *testing.T) {
+		n := cluster(t, 1)[0]
+		n.tune = shortLog
+		loseChanges(t, n)
+		n.openPort(t)
+		if _, err := Open(n.config(t)); !errors.Is(err, ErrInconsistent) {
+			t.Errorf("got %v, want ErrInconsistent", err)
+		}
+	})
+}
+
+// TestReferenceToConfiguration: a follower starts and reads although its snapshot is later than its last command.
+func TestReferenceToConfiguration(t *testing.T) {
+	t.Parallel() // it mostly waits for elections
+	nodes := cluster(t, 3)
+	for _, n := range nodes {
+		n.tune = shortLog
+	}
+	leader := startAll(t, nodes)
+	follower := others(nodes, leader)[0]
+	for range 3 {
+		added := leader.replica.raft.AddVoter(raft.ServerID(follower.id), raft.ServerAddress(follower.listen), 0, 0)
+		if err := errors.Join(added.Error(), follower.replica.WaitRead(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+	}
+	snapshot(t, follower.replica)
+	follower.stop(t)
+	if err := follower.start(t).WaitRead(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestNoCopyForStoppedFollower: the state is copied only for a node that can be reached.
+func TestNoCopyForStoppedFollower(t *testing.T) {
+	n, off := cluster(t, 1)[0], cluster(t, 1)[0]
+	off.kill(t)
+	r := n.start(t)
+	propose(t, r, "a")
+	err := snapshotSender{r.transport, r}.InstallSnapshot("off", raft.ServerAddress(off.listen),
+		new(raft.InstallSnapshotRequest), new(raft.InstallSnapshotResponse), openSnapshot{meta: new(raft.SnapshotMeta)})
+	if n.stop(t); err == nil || n.machine.copies != 0 {
+		t.Errorf("%d copies, %v", n.machine.copies, err)
+	}
+}
+
+// TestDamagedEntry changes one letter in the log. After the snapshot, the start finds it; before it, the running node.
+func TestDamagedEntry(t *testing.T) {
+	for text, starts := range map[string]bool{"old 7 ": true, "new 7 ": false} {
+		n := cluster(t, 1)[0]
+		proposeMany(t, n.start(t), "old")
+		snapshot(t, n.replica)
+		proposeMany(t, n.replica, "new")
+		n.stop(t)
+		replaceInLog(t, n, text, "X"+text[1:])
+
+		n.openPort(t)
+		var err error
+		if n.replica, err = Open(n.config(t)); starts != (err == nil) {
+			t.Fatalf("%s: the start returned %v", text, err)
+		}
+		if starts {
+			select {
+			case <-n.replica.Failed():
+			case <-time.After(time.Minute):
+			}
+			err = n.replica.Err()
+		}
+		if !errors.Is(err, errChecksum) || !strings.Contains(err.Error(), n.dir) {
+			t.Errorf("%s: got %v, want a wrong checksum and the folder", text, err)
+		}
+	}
+}
+
+func replaceInLog(t *testing.T, n *node, text, by string) {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join(n.dir, "log", "*.wal"))
+	for _, path := range files {
+		data, err := os.ReadFile(path)
+		if err = errors.Join(err, os.WriteFile(path, bytes.ReplaceAll(data, []byte(text), []byte(by)), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
