@@ -45,7 +45,8 @@ var rules = []rule{
 	{"commands only parse flags and start things: no other package may import them",
 		forbid(outside("cmd"), under("cmd"))},
 	{"only coordinator/state may use Badger: changes by others would not be in the log",
-		forbid(outside("coordinator/state"), either(external("github.com/dgraph-io"), under("coordinator/state/badgerfiles")))},
+		forbid(outside("coordinator/state"), either(external("github.com/dgraph-io"),
+			either(under("coordinator/state/badgerfiles"), under("coordinator/state/scan"))))},
 	{"only coordinator/replica may use Raft: other packages propose changes and read",
 		forbid(outside("coordinator/replica"), external("github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"))},
 	{"use cases are free of HTTP, so that every API can use them and their tests need no server",
@@ -80,7 +81,7 @@ var layers = [][]string{
 	{"coordinator/state"},
 	{"coordinator/command"},
 	{"coordinator/peer", "coordinator/watch", "coordinator/pki", "coordinator/agentfile", "coordinator/state/badgerfiles",
-		"coordinator/preview", "coordinator/openid/openidtest"},
+		"coordinator/state/scan", "coordinator/preview", "coordinator/openid/openidtest"},
 }
 
 // apiLayers are the packages of coordinator/api from top to bottom. "routes" stands for all other packages there,
