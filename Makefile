@@ -25,6 +25,7 @@ test: $(TOOLS)/gotestsum ## all tests with the race detector; the output ends wi
 soak: $(TOOLS)/gotestsum ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; 30 minutes
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
+	CGO_ENABLED=0 go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestFaults ./cmd/consort/worldtest -soak -seed $(SEED)
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## gofmt, vet, staticcheck, unreachable code, generated code that is out of date

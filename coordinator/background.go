@@ -15,6 +15,7 @@ type background struct {
 	http, sftp, metrics task
 	eraser              task // erases the values of deleted jobs from the disk
 	contentChecker      task // finds damaged files in the content store
+	stateChecker        task // stops the node if the state is damaged
 	failed              chan error
 }
 
@@ -30,7 +31,7 @@ func (t *task) start(name string, failed chan<- error, run func(context.Context)
 	t.cancel = cancel
 	t.done.Go(func() {
 		if err := run(ctx); err != nil && ctx.Err() == nil {
-			failed <- fmt.Errorf("serve %s: %w", name, err)
+			failed <- fmt.Errorf("%s: %w", name, err)
 		}
 	})
 }
@@ -57,7 +58,7 @@ func (t *task) stopWithin(ctx context.Context) error {
 // startBackground starts the tasks of the background.
 func (s *Server) startBackground(context.Context) (err error) {
 	b := &s.background
-	b.failed = make(chan error, 5) // one for each task
+	b.failed = make(chan error, 6) // one for each task
 	s.sftpServer, err = uploads.NewServer(uploads.ServerConfig{
 		Uploads: s.uploads, Sites: s.sites, HostKey: s.hostKey, Logger: s.cfg.Logger.With("part", "sftp"),
 	})
@@ -65,17 +66,18 @@ func (s *Server) startBackground(context.Context) (err error) {
 		return err
 	}
 
-	b.sftp.start("SFTP", b.failed, func(ctx context.Context) error { return s.sftpServer.Serve(ctx, s.sftp) })
-	b.http.start("HTTP", b.failed, func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
+	b.sftp.start("serve SFTP", b.failed, func(ctx context.Context) error { return s.sftpServer.Serve(ctx, s.sftp) })
+	b.http.start("serve HTTP", b.failed, func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
 	b.eraser.start("erasures", b.failed, s.runErasures)
 	b.contentChecker.start("checks of stored files", b.failed, s.files.RunChecks)
+	b.stateChecker.start("this coordinator stops", b.failed, s.state.WaitChecked)
 	if s.metrics != nil {
 		handler := metrics.Handler(s.registry, metrics.Probes{
 			Live:   []metrics.Check{{Name: "node", Run: func(context.Context) error { return s.replica.Err() }}},
 			Ready:  []metrics.Check{{Name: "service", Run: func(context.Context) error { return s.ready() }}},
 			Notice: s.notice,
 		})
-		b.metrics.start("metrics", b.failed, func(ctx context.Context) error {
+		b.metrics.start("serve metrics", b.failed, func(ctx context.Context) error {
 			return metrics.Serve(ctx, s.metrics, handler, s.cfg.Logger)
 		})
 	}
@@ -105,6 +107,7 @@ func (s *Server) stop(ctx context.Context) error {
 	s.hub.Close() // answers all waiting requests, so that the HTTP server can stop
 	for _, t := range []*task{
 		&s.background.http, &s.background.sftp, &s.background.metrics, &s.background.contentChecker,
+		&s.background.stateChecker,
 	} {
 		t.stop()
 	}

@@ -3,6 +3,7 @@ package coordinator_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"hash/crc32"
 	"log/slog"
@@ -289,5 +290,41 @@ func TestInterruptedFirstStart(t *testing.T) {
 			}
 			coordtest.New(t, onDir(dir)).Create("probe")
 		})
+	}
+}
+
+// TestDamagedState damages a parameter of one job among many. The coordinator starts, and then stops with one line.
+func TestDamagedState(t *testing.T) {
+	const marker = "<|~^>{!}" // compression leaves it as it is
+	dir := t.TempDir()
+	n := coordtest.New(t, onDir(dir))
+	for i := range 300 {
+		text := rand.Text() + rand.Text()
+		if i == 150 {
+			text = marker
+		}
+		n.Create("probe", "text", text)
+	}
+	halt(t, n.Server)
+	table := filepath.Join(dir, "state/db-1/000001.sst")
+	data, err := os.ReadFile(table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[bytes.LastIndex(data, []byte(marker))]++
+	if err := os.WriteFile(table, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	n = coordtest.New(t, onDir(dir))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	stopped := n.Wait(ctx)
+	halt(t, n.Server)
+	for _, err := range []error{stopped, startRefused(t, dir)} {
+		if !errors.Is(err, state.ErrCorrupt) || strings.Contains(err.Error(), "\n") ||
+			!strings.Contains(err.Error(), "000001.sst") || !strings.Contains(err.Error(), "from one backup") {
+			t.Errorf("got %v", err)
+		}
 	}
 }

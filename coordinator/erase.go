@@ -13,9 +13,8 @@ import (
 	"consort/shared/atomicfile"
 )
 
-// Values of deleted jobs must be erased from the disk within seven days. An erasure is expensive: it takes a snapshot
-// and merges the tables of the state. So there is one at most every three days, and only if a job was purged since the
-// last one.
+// Values of deleted jobs must be erased from the disk within seven days. An erasure is expensive: it merges the
+// tables of the state. So there is one at most every three days, and only if a job was purged since the last one.
 const (
 	eraseEvery = 3 * 24 * time.Hour
 	eraseLook  = time.Hour
@@ -23,6 +22,9 @@ const (
 
 // runErasures erases the values of deleted jobs from time to time until ctx ends.
 func (s *Server) runErasures(ctx context.Context) error {
+	if s.state.WaitChecked(ctx) != nil { // the node stops
+		return nil
+	}
 	tick := time.NewTicker(eraseLook)
 	defer tick.Stop()
 	for {

@@ -57,7 +57,7 @@ func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*comma
 // freesSpace reports whether a command makes room on the disk, now or with the commands that follow from it.
 func freesSpace(c *command.Command) bool {
 	switch c.Body.(type) {
-	case *command.Command_AbortJob, *command.Command_DeleteJob, *command.Command_ArchiveJob, *command.Command_Purge,
+	case *command.Command_AbortJob, *command.Command_DeleteJobs, *command.Command_ArchiveJobs, *command.Command_Purge,
 		*command.Command_ForgetContent, *command.Command_ExpireRequests,
 		*command.Command_ExpireSessions, *command.Command_MarkNotified:
 		return true

@@ -27,6 +27,7 @@ var changes = map[route][]string{
 	{"DELETE", "/rest/:list/:id"}:                 {""},
 	{"POST", "/provsap"}:                          {"ID=job:JOB"},
 	{"POST", "/api/v1/provenance/retractions"}:    {`{"entity":"ent:JOB.r.answer","reason":"stolen"}`},
+	{"POST", "/api/v1/jobs/delete"}:               {`{"jobs":["JOB"]}`},
 	{"POST", "/api/v1/sites"}:                     {`{"name":"rome"}`},
 	{"DELETE", "/api/v1/sites/:name"}:             {""},
 	{"POST", "/api/v1/users"}:                     {`{"name":"carol","roles":["operator"]}`},

@@ -228,8 +228,8 @@ type Command struct {
 	//	*Command_UpdateJob
 	//	*Command_RunJob
 	//	*Command_AbortJob
-	//	*Command_DeleteJob
-	//	*Command_ArchiveJob
+	//	*Command_DeleteJobs
+	//	*Command_ArchiveJobs
 	//	*Command_Purge
 	//	*Command_GrantLeases
 	//	*Command_ReportAttempt
@@ -405,19 +405,19 @@ func (x *Command) GetAbortJob() *AbortJob {
 	return nil
 }
 
-func (x *Command) GetDeleteJob() *DeleteJob {
+func (x *Command) GetDeleteJobs() *DeleteJobs {
 	if x != nil {
-		if x, ok := x.Body.(*Command_DeleteJob); ok {
-			return x.DeleteJob
+		if x, ok := x.Body.(*Command_DeleteJobs); ok {
+			return x.DeleteJobs
 		}
 	}
 	return nil
 }
 
-func (x *Command) GetArchiveJob() *ArchiveJob {
+func (x *Command) GetArchiveJobs() *ArchiveJobs {
 	if x != nil {
-		if x, ok := x.Body.(*Command_ArchiveJob); ok {
-			return x.ArchiveJob
+		if x, ok := x.Body.(*Command_ArchiveJobs); ok {
+			return x.ArchiveJobs
 		}
 	}
 	return nil
@@ -770,12 +770,12 @@ type Command_AbortJob struct {
 	AbortJob *AbortJob `protobuf:"bytes,33,opt,name=abort_job,json=abortJob,proto3,oneof"`
 }
 
-type Command_DeleteJob struct {
-	DeleteJob *DeleteJob `protobuf:"bytes,34,opt,name=delete_job,json=deleteJob,proto3,oneof"`
+type Command_DeleteJobs struct {
+	DeleteJobs *DeleteJobs `protobuf:"bytes,34,opt,name=delete_jobs,json=deleteJobs,proto3,oneof"`
 }
 
-type Command_ArchiveJob struct {
-	ArchiveJob *ArchiveJob `protobuf:"bytes,35,opt,name=archive_job,json=archiveJob,proto3,oneof"`
+type Command_ArchiveJobs struct {
+	ArchiveJobs *ArchiveJobs `protobuf:"bytes,35,opt,name=archive_jobs,json=archiveJobs,proto3,oneof"`
 }
 
 type Command_Purge struct {
@@ -932,9 +932,9 @@ func (*Command_RunJob) isCommand_Body() {}
 
 func (*Command_AbortJob) isCommand_Body() {}
 
-func (*Command_DeleteJob) isCommand_Body() {}
+func (*Command_DeleteJobs) isCommand_Body() {}
 
-func (*Command_ArchiveJob) isCommand_Body() {}
+func (*Command_ArchiveJobs) isCommand_Body() {}
 
 func (*Command_Purge) isCommand_Body() {}
 
@@ -2236,28 +2236,28 @@ func (x *AbortJob) GetEpoch() uint64 {
 	return 0
 }
 
-// DeleteJob hides a job at once and queues its purge.
-type DeleteJob struct {
+// DeleteJobs hides jobs at once and queues their purge.
+type DeleteJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"` // at most MaxJobs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeleteJob) Reset() {
-	*x = DeleteJob{}
+func (x *DeleteJobs) Reset() {
+	*x = DeleteJobs{}
 	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeleteJob) String() string {
+func (x *DeleteJobs) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeleteJob) ProtoMessage() {}
+func (*DeleteJobs) ProtoMessage() {}
 
-func (x *DeleteJob) ProtoReflect() protoreflect.Message {
+func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2269,42 +2269,42 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
-func (*DeleteJob) Descriptor() ([]byte, []int) {
+// Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
+func (*DeleteJobs) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
 }
 
-func (x *DeleteJob) GetId() string {
+func (x *DeleteJobs) GetIds() []string {
 	if x != nil {
-		return x.Id
+		return x.Ids
 	}
-	return ""
+	return nil
 }
 
-// ArchiveJob archives a job at its destruction time: files are deleted, metadata and provenance stay. A job that has
+// ArchiveJobs archives jobs at their destruction time: files are deleted, metadata and provenance stay. A job that has
 // not ended is aborted first, by the same command.
-type ArchiveJob struct {
+type ArchiveJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	DueUs         int64                  `protobuf:"varint,2,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // the destruction time that has come; the command has no effect if the job now has a later one
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`                   // at most MaxJobs
+	DueUs         int64                  `protobuf:"varint,2,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // a time that has passed; jobs that now have a later destruction time do not change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ArchiveJob) Reset() {
-	*x = ArchiveJob{}
+func (x *ArchiveJobs) Reset() {
+	*x = ArchiveJobs{}
 	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ArchiveJob) String() string {
+func (x *ArchiveJobs) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ArchiveJob) ProtoMessage() {}
+func (*ArchiveJobs) ProtoMessage() {}
 
-func (x *ArchiveJob) ProtoReflect() protoreflect.Message {
+func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2316,29 +2316,30 @@ func (x *ArchiveJob) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ArchiveJob.ProtoReflect.Descriptor instead.
-func (*ArchiveJob) Descriptor() ([]byte, []int) {
+// Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
+func (*ArchiveJobs) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
 }
 
-func (x *ArchiveJob) GetId() string {
+func (x *ArchiveJobs) GetIds() []string {
 	if x != nil {
-		return x.Id
+		return x.Ids
 	}
-	return ""
+	return nil
 }
 
-func (x *ArchiveJob) GetDueUs() int64 {
+func (x *ArchiveJobs) GetDueUs() int64 {
 	if x != nil {
 		return x.DueUs
 	}
 	return 0
 }
 
-// Purge removes data that a job does not need any more, up to limit keys at a time.
+// Purge removes data that jobs do not need any more, up to limit keys at a time. A job leaves the queue of purges when
+// all its data are removed.
 type Purge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Ids           []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`      // at most MaxJobs
 	Limit         int32                  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"` // keys, at most 1,000
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2374,11 +2375,11 @@ func (*Purge) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
 }
 
-func (x *Purge) GetId() string {
+func (x *Purge) GetIds() []string {
 	if x != nil {
-		return x.Id
+		return x.Ids
 	}
-	return ""
+	return nil
 }
 
 func (x *Purge) GetLimit() int32 {
@@ -5748,7 +5749,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xbf\x18\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xc5\x18\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -5765,11 +5766,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"update_job\x18\x1f \x01(\v2\x1d.consort.command.v1.UpdateJobH\x00R\tupdateJob\x125\n" +
 	"\arun_job\x18  \x01(\v2\x1a.consort.command.v1.RunJobH\x00R\x06runJob\x12;\n" +
-	"\tabort_job\x18! \x01(\v2\x1c.consort.command.v1.AbortJobH\x00R\babortJob\x12>\n" +
-	"\n" +
-	"delete_job\x18\" \x01(\v2\x1d.consort.command.v1.DeleteJobH\x00R\tdeleteJob\x12A\n" +
-	"\varchive_job\x18# \x01(\v2\x1e.consort.command.v1.ArchiveJobH\x00R\n" +
-	"archiveJob\x121\n" +
+	"\tabort_job\x18! \x01(\v2\x1c.consort.command.v1.AbortJobH\x00R\babortJob\x12A\n" +
+	"\vdelete_jobs\x18\" \x01(\v2\x1e.consort.command.v1.DeleteJobsH\x00R\n" +
+	"deleteJobs\x12D\n" +
+	"\farchive_jobs\x18# \x01(\v2\x1f.consort.command.v1.ArchiveJobsH\x00R\varchiveJobs\x121\n" +
 	"\x05purge\x18$ \x01(\v2\x19.consort.command.v1.PurgeH\x00R\x05purge\x12D\n" +
 	"\fgrant_leases\x18/ \x01(\v2\x1f.consort.command.v1.GrantLeasesH\x00R\vgrantLeases\x12J\n" +
 	"\x0ereport_attempt\x18) \x01(\v2!.consort.command.v1.ReportAttemptH\x00R\rreportAttempt\x12J\n" +
@@ -5961,15 +5961,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bAbortJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x1b\n" +
-	"\tDeleteJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"3\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\x1e\n" +
 	"\n" +
-	"ArchiveJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
-	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"-\n" +
-	"\x05Purge\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"DeleteJobs\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\"6\n" +
+	"\vArchiveJobs\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x15\n" +
+	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
+	"\x05Purge\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x92\x01\n" +
 	"\vGrantLeases\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12$\n" +
@@ -6295,8 +6295,8 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*UpdateJob)(nil),         // 15: consort.command.v1.UpdateJob
 	(*RunJob)(nil),            // 16: consort.command.v1.RunJob
 	(*AbortJob)(nil),          // 17: consort.command.v1.AbortJob
-	(*DeleteJob)(nil),         // 18: consort.command.v1.DeleteJob
-	(*ArchiveJob)(nil),        // 19: consort.command.v1.ArchiveJob
+	(*DeleteJobs)(nil),        // 18: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),       // 19: consort.command.v1.ArchiveJobs
 	(*Purge)(nil),             // 20: consort.command.v1.Purge
 	(*GrantLeases)(nil),       // 21: consort.command.v1.GrantLeases
 	(*Lease)(nil),             // 22: consort.command.v1.Lease
@@ -6354,8 +6354,8 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	15, // 4: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
 	16, // 5: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
 	17, // 6: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	18, // 7: consort.command.v1.Command.delete_job:type_name -> consort.command.v1.DeleteJob
-	19, // 8: consort.command.v1.Command.archive_job:type_name -> consort.command.v1.ArchiveJob
+	18, // 7: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	19, // 8: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
 	20, // 9: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
 	21, // 10: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
 	31, // 11: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
@@ -6447,8 +6447,8 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_UpdateJob)(nil),
 		(*Command_RunJob)(nil),
 		(*Command_AbortJob)(nil),
-		(*Command_DeleteJob)(nil),
-		(*Command_ArchiveJob)(nil),
+		(*Command_DeleteJobs)(nil),
+		(*Command_ArchiveJobs)(nil),
 		(*Command_Purge)(nil),
 		(*Command_GrantLeases)(nil),
 		(*Command_ReportAttempt)(nil),

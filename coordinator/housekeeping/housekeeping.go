@@ -23,6 +23,7 @@ const pause = 100 * time.Millisecond
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
+	WaitChecked(context.Context) error
 	Active(id string) *state.ActiveJob
 	BusySites() []string
 	OpenAttempts(site string) []state.OpenAttempt
@@ -107,7 +108,9 @@ func (h *Housekeeper) Run(ctx context.Context) {
 		defer close(deadlines)
 		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
 	}()
-	h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.archive, h.purge, h.removeUnreferenced, h.removeStray))
+	if h.cfg.State.WaitChecked(ctx) == nil { // in a damaged state, files that are in use would look unused
+		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.archive, h.purge, h.removeUnreferenced, h.removeStray))
+	}
 	<-deadlines
 }
 

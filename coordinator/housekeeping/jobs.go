@@ -14,7 +14,9 @@ import (
 
 const (
 	purgeKeys = 1000 // keys that one command deletes
-	batchSize = 100  // jobs or files that are read at once
+	batchSize = 128  // jobs or files that are read at once
+	// jobsPerRound limits the jobs that a round archives or purges, so that its other tasks do not wait long.
+	jobsPerRound = 2048
 )
 
 // archive archives the jobs whose destruction time has passed.
@@ -23,68 +25,72 @@ func (h *Housekeeper) archive(ctx context.Context, now time.Time, next *earliest
 	if !isCertain {
 		return nil // another round follows within a minute
 	}
+	var due []string
 	var nextUs int64
-	read := func(v *state.View, limit int) ([]state.DueJob, error) {
-		due, err := v.DestructionsDue(passed.UnixMicro(), limit)
-		if err == nil && len(due) == 0 {
+	err := h.cfg.State.View(func(v *state.View) (err error) {
+		if due, err = v.DestructionsDue(passed.UnixMicro(), jobsPerRound); err == nil {
 			nextUs, err = v.NextDestruction()
 		}
-		return due, err
-	}
-	err := forEachJob(ctx, h.cfg.State, read, func(due state.DueJob) (string, error) {
-		return due.Job, command.DoIfCurrent(ctx, h.cfg.Log, &command.ArchiveJob{Id: due.Job, DueUs: due.DueUs})
+		return err
 	})
-	if nextUs > now.UnixMicro() { // otherwise this node's clock is behind the cluster's time
+	if err != nil {
+		return err
+	}
+	if nextUs > now.UnixMicro() { // otherwise it is due, or this node's clock is behind the cluster's time
 		next.add(time.UnixMicro(nextUs))
+	}
+
+	changed, err := h.changeJobs(ctx, due, func(ids []string) proto.Message {
+		return &command.ArchiveJobs{Ids: ids, DueUs: passed.UnixMicro()}
+	})
+	if changed {
+		next.add(now)
 	}
 	return err
 }
 
-// purge removes, in bounded steps, what deleted and archived jobs and abandoned attempts left in the state.
-func (h *Housekeeper) purge(ctx context.Context, _ time.Time, _ *earliest) error {
-	return forEachJob(ctx, h.cfg.State, (*state.View).PurgeQueue, func(id string) (string, error) {
-		return id, h.repeat(ctx, &command.Purge{Id: id, Limit: purgeKeys})
-	})
-}
-
-// forEachJob calls do for the jobs that read returns, batch after batch, until none are left. do returns the id of
-// the job, and must change it so that read does not return it again. Jobs that fail do not stop the others; one error
-// reports them.
-func forEachJob[T comparable](
-	ctx context.Context, st State, read func(v *state.View, limit int) ([]T, error), do func(T) (id string, err error),
-) error {
-	failed := map[T]error{}
-	for {
-		var batch []T
-		err := st.View(func(v *state.View) (err error) {
-			batch, err = read(v, batchSize+len(failed)) // read returns the failed ones again
+// purge removes, in bounded steps, what deleted and archived jobs and abandoned attempts left in the state. A job stays
+// in the queue until its last step.
+func (h *Housekeeper) purge(ctx context.Context, now time.Time, next *earliest) error {
+	for range jobsPerRound / batchSize {
+		var queue []string
+		err := h.cfg.State.View(func(v *state.View) (err error) {
+			queue, err = v.PurgeQueue(batchSize)
 			return err
 		})
 		if err != nil {
-			return errors.Join(err, summarize(failed))
+			return err
 		}
-		tried := 0
-		for _, job := range batch {
-			if failed[job] != nil {
-				continue
-			}
-			tried++
-			if id, err := do(job); err != nil {
-				failed[job] = fmt.Errorf("job %s: %w", id, err)
-			}
-		}
-		if tried == 0 || ctx.Err() != nil {
-			return summarize(failed)
+		changed, err := h.changeJobs(ctx, queue, func(ids []string) proto.Message {
+			return &command.Purge{Ids: ids, Limit: purgeKeys}
+		})
+		if !changed {
+			return err
 		}
 	}
+	next.add(now)
+	return nil
 }
 
-// summarize returns one of the errors and their number.
-func summarize[T comparable](failed map[T]error) error {
-	for _, err := range failed {
-		return fmt.Errorf("%d jobs cannot be archived or purged, one of them: %w", len(failed), err)
+// changeJobs proposes commands for jobs, and reports whether any was accepted. A job that is too large for a command
+// does not stop the others.
+func (h *Housekeeper) changeJobs(
+	ctx context.Context, ids []string, body func(ids []string) proto.Message,
+) (changed bool, lastErr error) {
+	for len(ids) > 0 {
+		done, err := command.DoForJobs(ctx, h.cfg.Log, ids, func(part []string) *command.Command {
+			return command.New(command.PrincipalScheduler, body(part))
+		})
+		changed = changed || done > 0
+		if err != nil {
+			lastErr = fmt.Errorf("archive or purge job %s: %w", ids[done], err)
+		}
+		if !errors.Is(err, command.ErrTooLarge) {
+			break
+		}
+		ids = ids[done+1:]
 	}
-	return nil
+	return changed, lastErr
 }
 
 // repeat proposes a command that does a bounded part of its work, until all of it is done.

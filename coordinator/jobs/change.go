@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/uws"
 )
@@ -77,8 +79,41 @@ func (s *Service) Delete(ctx context.Context, p auth.Principal, list, id string)
 	if err := s.mayChange(ctx, p, list, id); err != nil {
 		return err
 	}
-	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.DeleteJob{Id: id}))
+	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.DeleteJobs{Ids: []string{id}}))
 	return err
+}
+
+// DeleteMany deletes jobs with few commands, and returns the deleted ones. It skips jobs that do not exist or that p may
+// not read, so it can be repeated. If p may read a job but not delete it, nothing is deleted.
+func (s *Service) DeleteMany(ctx context.Context, p auth.Principal, ids []string) (deleted []string, err error) {
+	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+		return nil, err
+	}
+	allowed := []string{}
+	err = s.view(ctx, func(v *state.View) error {
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+			j, err := v.Job(id)
+			if errors.Is(err, state.ErrNotFound) || err == nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil {
+				continue
+			}
+			if err == nil {
+				err = s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(j))
+			}
+			if err != nil {
+				return fmt.Errorf("job %s: %w", id, err)
+			}
+			allowed = append(allowed, id)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	done, err := command.DoForJobs(ctx, s.cfg.Log, allowed, func(part []string) *command.Command {
+		return p.Command(&command.DeleteJobs{Ids: part})
+	})
+	return allowed[:done], err
 }
 
 func (s *Service) mayChange(ctx context.Context, p auth.Principal, list, id string) error {

@@ -11,10 +11,10 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/coordinator/state/scan"
 	"consort/shared/ids"
 )
 
@@ -263,7 +263,7 @@ func (a *Accounts) Rules() []*Access {
 func (s *Store) Accounts() *Accounts { return s.accounts }
 
 // loadAccounts reads the accounts from a database.
-func loadAccounts(txn *badger.Txn) (*Accounts, error) {
+func loadAccounts(txn *scan.Txn) (*Accounts, error) {
 	a, v := NewAccounts(), &View{txn: txn}
 	for _, load := range []func() ([]proto.Message, error){
 		func() ([]proto.Message, error) { return readMessages[User](v, tagUser) },

@@ -152,7 +152,7 @@ func TestLimits(t *testing.T) {
 	large = createJob(4)
 	large.Run, large.Inputs = false, []*command.Input{{Name: "in", Sha256: sha("in"), Size: 1}}
 	w.expect(command.Result_OVER_LIMIT, large)
-	w.ok(&command.DeleteJob{Id: jobID(3)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(3)}})
 	w.ok(large)
 	for _, c := range []struct {
 		user, group, want int64

@@ -145,10 +145,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.runJob(body.RunJob)
 	case *command.Command_AbortJob:
 		return t.abortJob(body.AbortJob)
-	case *command.Command_DeleteJob:
-		return t.deleteJob(body.DeleteJob)
-	case *command.Command_ArchiveJob:
-		return t.archiveJob(body.ArchiveJob)
+	case *command.Command_DeleteJobs:
+		return t.forJobs(body.DeleteJobs.Ids, t.deleteJob)
+	case *command.Command_ArchiveJobs:
+		return t.forJobs(body.ArchiveJobs.Ids, func(j *Job) { t.archiveJob(j, body.ArchiveJobs.DueUs) })
 	case *command.Command_MarkSeen:
 		return t.markSeen(body.MarkSeen)
 	case *command.Command_Purge:

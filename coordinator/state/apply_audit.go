@@ -117,7 +117,7 @@ func jobAction(c *command.Command) string {
 		return "run"
 	case *command.Command_AbortJob:
 		return "abort"
-	case *command.Command_DeleteJob:
+	case *command.Command_DeleteJobs:
 		return "delete"
 	case *command.Command_ShareJob, *command.Command_AddLink, *command.Command_RevokeLink:
 		return actionShare

@@ -429,14 +429,25 @@ func (t *tx) keepResults(j *Job) {
 	}
 }
 
-// deleteJob hides a job from users and queues its purge. A job that has not ended is aborted first.
-func (t *tx) deleteJob(c *command.DeleteJob) *command.Result {
-	j := t.job(c.Id)
-	if j == nil {
-		return refuseNoJob(c.Id)
+// forJobs changes the jobs of a command. It refuses the command if one of them never existed.
+func (t *tx) forJobs(jobs []string, change func(*Job)) *command.Result {
+	if len(jobs) > command.MaxJobs {
+		return refuse(command.Result_TOO_LARGE, "a command changes at most %d jobs", command.MaxJobs)
 	}
+	for _, id := range jobs {
+		j := t.job(id)
+		if j == nil {
+			return refuseNoJob(id)
+		}
+		change(j)
+	}
+	return new(command.Result)
+}
+
+// deleteJob hides a job from users and queues its purge. A job that has not ended is aborted first.
+func (t *tx) deleteJob(j *Job) {
 	if j.Deleted {
-		return jobResult(j)
+		return
 	}
 	if !isFinal(j) {
 		j = t.abort(j, "deleted by its user", false)
@@ -445,25 +456,20 @@ func (t *tx) deleteJob(c *command.DeleteJob) *command.Result {
 	after.Deleted, after.DeletedUs, after.Sharing = true, t.now, nil
 	t.saveJob(before, after)
 	t.putIndex(keyPurge(j.Id))
-	return jobResult(after)
 }
 
 // archiveJob archives a job at its destruction time and queues the purge of its files. A job that has not ended is
 // aborted first. But if its user did not choose the time, a job that waits or runs stays: its retention begins with its
 // end.
-func (t *tx) archiveJob(c *command.ArchiveJob) *command.Result {
-	j := t.job(c.Id)
-	if j == nil {
-		return refuseNoJob(c.Id)
-	}
-	if j.Deleted || isArchived(j) || j.DestructionUs == 0 || j.DestructionUs > c.DueUs {
-		return jobResult(j)
+func (t *tx) archiveJob(j *Job, dueUs int64) {
+	if j.Deleted || isArchived(j) || j.DestructionUs == 0 || j.DestructionUs > dueUs {
+		return
 	}
 	if phase(j) != uws.Pending && !isFinal(j) && j.RetentionSeconds > 0 {
 		before, after := j, proto.CloneOf(j)
 		after.DestructionUs = addSeconds(t.now, j.RetentionSeconds)
 		t.saveJob(before, after)
-		return jobResult(after)
+		return
 	}
 
 	const reason = "its destruction time has passed"
@@ -476,5 +482,4 @@ func (t *tx) archiveJob(c *command.ArchiveJob) *command.Result {
 	after.Reason, after.DestructionUs = reason, due
 	t.saveJob(before, after)
 	t.putIndex(keyPurge(j.Id))
-	return jobResult(after)
 }

@@ -24,7 +24,7 @@ func isActive(j *Job) bool {
 
 // StoredBytes returns the size of a job's input and result files. Files that several jobs share count for each of them.
 func StoredBytes(j *Job) int64 {
-	if j == nil || j.Deleted || isArchived(j) {
+	if !isListed(j) {
 		return 0
 	}
 	return j.InputBytes + j.ResultBytes

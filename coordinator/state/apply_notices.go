@@ -106,7 +106,7 @@ func (v *View) WaitingNotices(notify string) ([]WaitingNotices, error) {
 	prefix := prefixNotices(notify)
 	for start := prefix; start != nil; {
 		var next key
-		err := v.forEach(prefix, start, true, func(item *badger.Item) (bool, error) {
+		err := v.forEach(prefix, start, func(item *badger.Item) (bool, error) {
 			owner, err := item.ValueCopy(nil)
 			if err != nil {
 				return false, err
@@ -136,20 +136,22 @@ func (v *View) WaitingNotices(notify string) ([]WaitingNotices, error) {
 
 // lastNotice returns the time of the last notice with a prefix, which exists.
 func (v *View) lastNotice(prefix key) int64 {
-	it := v.txn.NewIterator(badger.IteratorOptions{Prefix: prefix, Reverse: true})
+	// With AllVersions, Badger does not read ahead over the deleted notices before the last one.
+	it := v.txn.NewIterator(badger.IteratorOptions{Prefix: prefix, Reverse: true, AllVersions: true})
 	defer it.Close()
-	it.Seek(append(prefix[:len(prefix):len(prefix)], 0xff))
-	if !it.Valid() {
-		return 0
+	for it.Seek(append(prefix[:len(prefix):len(prefix)], 0xff)); it.Valid(); it.Next() {
+		if _, err := v.txn.Get(it.Item().Key()); err == nil {
+			return int64(keyU64(it.Item().Key()[len(prefix):]))
+		}
 	}
-	return int64(keyU64(it.Item().Key()[len(prefix):]))
+	return 0
 }
 
 // Notices returns up to limit notices of an owner that are in the queue, the oldest first.
 func (v *View) Notices(notify, owner string, limit int) ([]*command.Notice, error) {
 	var found []*command.Notice
 	prefix := prefixNotices(notify).text(owner)
-	err := v.forEach(prefix, nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
 		rest := item.Key()[len(prefix):]
 		found = append(found, &command.Notice{SinceUs: int64(keyU64(rest)), Job: string(rest[8:])})
 		return len(found) < limit, nil

@@ -17,13 +17,15 @@ import (
 //
 // What can be removed depends only on what is stored, so the command can be repeated at any time.
 func (t *tx) purge(c *command.Purge) *command.Result {
-	j := t.job(c.Id)
-	if j == nil {
-		r := refuseNoJob(c.Id)
-		r.Done = true
-		return r
-	}
 	limit := max(clampLimit(c.Limit, maxKeys/2), 64) // with fewer keys a purge might never finish
+	done := true
+	r := t.forJobs(c.Ids, func(j *Job) { done = done && t.purgeJob(j, limit) })
+	r.Done = done
+	return r
+}
+
+// purgeJob removes data of one job, and reports whether all are removed.
+func (t *tx) purgeJob(j *Job, limit int) bool {
 	done := t.purgeAttempts(j, limit)
 	if done && (j.Deleted || isArchived(j)) {
 		done = t.purgeFiles(j, limit)
@@ -32,11 +34,9 @@ func (t *tx) purge(c *command.Purge) *command.Result {
 		done = t.purgeRecords(j, limit)
 	}
 	if done {
-		t.delete(keyPurge(c.Id))
+		t.delete(keyPurge(j.Id))
 	}
-	r := jobResult(j)
-	r.Done = done
-	return r
+	return done
 }
 
 // keysLeft returns how many more keys the purge may write.

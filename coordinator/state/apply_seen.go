@@ -42,7 +42,7 @@ func (t *tx) markSeen(c *command.MarkSeen) *command.Result {
 // UnseenProblems returns up to limit jobs of an owner for which HasUnseenProblem is true, the newest first.
 func (v *View) UnseenProblems(owner string, limit int) ([]*Job, error) {
 	var found []*Job
-	err := v.forEach(prefixUnseen(owner), nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefixUnseen(owner), nil, func(item *badger.Item) (bool, error) {
 		if len(found) >= limit {
 			return false, nil
 		}

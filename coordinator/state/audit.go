@@ -28,7 +28,7 @@ func (v *View) Audit(q AuditQuery) (*AuditPage, error) {
 		return nil, err
 	}
 	prefix, page := prefixAudit(q), new(AuditPage)
-	err = v.forEach(prefix, start, false, func(item *badger.Item) (bool, error) {
+	err = v.forEach(prefix, start, func(item *badger.Item) (bool, error) {
 		place := item.Key()[len(prefix):]
 		if int64(^keyU64(place)) < q.SinceUs {
 			return false, nil

@@ -73,10 +73,10 @@ func TestAudit(t *testing.T) {
 		w.by("alice", job)
 	}
 	w.by("alice", &command.AbortJob{Id: jobID(0)}) // is in the history of the job
-	w.by("alice", &command.DeleteJob{Id: jobID(0)})
+	w.by("alice", &command.DeleteJobs{Ids: []string{jobID(0)}})
 	w.by("root", &command.UpdateJob{Id: jobID(1), Label: proto.String("canary")})
-	w.by("root", &command.DeleteJob{Id: jobID(1)})
-	w.by(command.PrincipalScheduler, &command.DeleteJob{Id: jobID(2)})
+	w.by("root", &command.DeleteJobs{Ids: []string{jobID(1)}})
+	w.by(command.PrincipalScheduler, &command.DeleteJobs{Ids: []string{jobID(2)}})
 	w.purgeAll(64)
 
 	got := w.audit(AuditQuery{Limit: 100})

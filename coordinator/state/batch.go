@@ -11,11 +11,11 @@ import (
 // batch collects the writes of several commands in one transaction, together with the applied index. When the
 // transaction would become too large for Badger, the batch commits the commands so far and continues in a new one.
 type batch struct {
-	store *Store
-	txn   *badger.Txn
-	keys  int64 // in txn
-	bytes int64 // in txn
-	dirty bool  // commands were applied since the last commit
+	store  *Store
+	txn    *badger.Txn
+	writes []keyWrite // in txn
+	bytes  int64      // in txn
+	dirty  bool       // commands were applied since the last commit
 
 	meta    *Meta // has the applied index
 	changes []change
@@ -26,6 +26,12 @@ type batch struct {
 
 	// digests caches the digests of definition versions, which never change.
 	digests map[versionKey]string
+}
+
+// keyWrite is a key that was set or deleted.
+type keyWrite struct {
+	key   string
+	isSet bool
 }
 
 // versionKey names a version of a definition.
@@ -46,7 +52,7 @@ func (b *batch) makeRoom(keys, bytes int64) error {
 	const margin = 10 // percent, for what Badger and the meta record add
 	limit := func(n int64) int64 { return n * (100 - margin) / 100 }
 	db := b.store.current
-	if b.keys+keys < limit(db.MaxBatchCount()) && b.bytes+bytes < limit(db.MaxBatchSize()) {
+	if int64(len(b.writes))+keys < limit(db.MaxBatchCount()) && b.bytes+bytes < limit(db.MaxBatchSize()) {
 		return nil
 	}
 	if err := b.commit(); err != nil {
@@ -70,7 +76,7 @@ func (b *batch) commit() error {
 	}
 
 	s, meta := b.store, proto.CloneOf(b.meta)
-	s.showCommitted(s.current, func() {
+	s.showCommitted(s.current, b.setKeys(), func() {
 		s.meta = meta
 		for _, c := range b.changes {
 			s.active.update(c.before, c.after)
@@ -87,7 +93,18 @@ func (b *batch) commit() error {
 	if len(b.events) > 0 {
 		s.cfg.Publish(b.events)
 	}
-	b.keys, b.bytes, b.dirty, b.changes, b.events = 0, 0, false, nil, nil
+	b.writes, b.bytes, b.dirty, b.changes, b.events = nil, 0, false, nil, nil
 	b.accounts, b.droppedTokens = nil, nil
 	return nil
+}
+
+// setKeys returns the keys that the transaction sets.
+func (b *batch) setKeys() []string {
+	keys := make([]string, 0, len(b.writes))
+	for _, w := range b.writes {
+		if w.isSet {
+			keys = append(keys, w.key)
+		}
+	}
+	return keys
 }

@@ -57,7 +57,7 @@ func (v *View) CoreSeconds(owner string) (int64, error) {
 // AllCoreSeconds returns the core time of all owners who have used some.
 func (v *View) AllCoreSeconds() (map[string]int64, error) {
 	used := map[string]int64{}
-	err := v.forEach(newKey(tagUsage), nil, true, func(item *badger.Item) (bool, error) {
+	err := v.forEach(newKey(tagUsage), nil, func(item *badger.Item) (bool, error) {
 		u := new(Usage)
 		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, u) }); err != nil {
 			return false, corruptRecord(item.Key(), err)

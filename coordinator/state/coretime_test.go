@@ -82,7 +82,7 @@ func TestCoreTimeOfLostAttempt(t *testing.T) {
 func TestCoreTimeOfDeletedJob(t *testing.T) {
 	w := newTestStore(t).setUp()
 	w.runFor(createJob(1), 100*time.Second)
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.purgeAll(0)
 	w.time += 100e6
 	w.ok(&command.CloseAttempt{Job: jobID(1), Epoch: 1, Site: "obs"})

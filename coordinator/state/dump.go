@@ -39,7 +39,7 @@ type dumpLine struct {
 }
 
 // Dump writes the records of the state in dir as JSON lines, until ctx ends. No process may use the state. Dump reads
-// a copy, so that nothing changes. The copy is in os.TempDir, and its files are deleted as soon as they are open:
+// a copy, so that nothing changes. The copy is in os.TempDir, and its files are deleted when they are checked:
 // nothing remains of it, even if the program is killed while it writes.
 func Dump(ctx context.Context, dir string, w io.Writer) error {
 	name, err := readCurrent(dir)
@@ -58,7 +58,9 @@ func Dump(ctx context.Context, dir string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(os.RemoveAll(temp), db.View(func(txn *badger.Txn) error { return dumpRecords(ctx, txn, w) }))
+	if err = db.check.wait(ctx); err == nil {
+		err = errors.Join(os.RemoveAll(temp), db.View(func(txn *badger.Txn) error { return dumpRecords(ctx, txn, w) }))
+	}
 	_ = db.Close() // it cannot write its files any more
 	return err
 }

@@ -60,7 +60,7 @@ func (s *Store) flushMemoryTable() error {
 	if err != nil {
 		return err
 	}
-	s.showCommitted(s.current, func() {})
+	s.showCommitted(s.current, nil, func() {})
 
 	err = s.current.Update(func(txn *badger.Txn) error { return txn.Set(newKey(tagScratch), nil) })
 	if err != nil {

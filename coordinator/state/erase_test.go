@@ -21,7 +21,7 @@ func TestEraseSmall(t *testing.T) {
 	if err := w.s.Erase(); err != nil {
 		t.Fatal(err)
 	}
-	w.ok(&command.DeleteJob{Id: jobID(0)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(0)}})
 	w.purgeAll(0)
 	if err := w.s.Erase(); err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestErase(t *testing.T) {
 	if !w.onDisk(marker) {
 		t.Fatal("the search does not find a value that is there")
 	}
-	w.ok(&command.DeleteJob{Id: jobID(250)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(250)}})
 	w.purgeAll(0)
 	want := w.s.mustHash(t)
 	if err := w.s.Erase(); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"google.golang.org/protobuf/proto"
 
-	"consort/coordinator/state/badgerfiles"
+	"consort/coordinator/state/scan"
 )
 
 // currentFile is the file that names the directory of the current database, db-<n>. A restore builds a new directory
@@ -29,6 +29,14 @@ type database struct {
 	*badger.DB
 	name    string // of its directory: db-<n>
 	readers sync.WaitGroup
+	gaps    scan.Tracker
+	check   *tableCheck
+}
+
+// Close waits for the check of the files, and closes the database.
+func (db *database) Close() error {
+	<-db.check.done
+	return db.DB.Close()
 }
 
 // closeWhenUnused waits for the readers and closes the database. The caller prevents new readers.
@@ -129,7 +137,7 @@ func writeFirstMeta(db *database) error {
 	})
 }
 
-func readMeta(txn *badger.Txn) (*Meta, error) {
+func readMeta(txn getter) (*Meta, error) {
 	meta := new(Meta)
 	found, err := readRecord(txn, keyMeta(), meta)
 	switch {
@@ -156,13 +164,16 @@ func checkFormat(format uint32) error {
 
 func openDatabase(cfg Config, name string, sync bool) (*database, error) {
 	path := filepath.Join(cfg.Dir, name)
-	if err := badgerfiles.Check(path, cfg.Logger); err != nil {
+	check, err := checkFiles(cfg, path)
+	if err != nil {
 		return nil, err
 	}
-	db, err := badger.Open(badgerOptions(path, cfg.Logger, sync))
+	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}, sync))
 	if err == nil {
-		return &database{DB: db, name: name}, nil
+		return &database{DB: db, name: name, check: check}, nil
 	}
+
+	<-check.done
 	if strings.Contains(err.Error(), "Cannot acquire directory lock") {
 		return nil, fmt.Errorf("%w: stop the other process first: %w", ErrLocked, err)
 	}
@@ -174,7 +185,7 @@ func openDatabase(cfg Config, name string, sync bool) (*database, error) {
 
 // badgerOptions limits memory and makes writes durable: without SyncWrites a power cut may lose a transaction but not
 // the later ones. All values are smaller than the threshold of 1 MiB, so the value log stays empty.
-func badgerOptions(dir string, logger *slog.Logger, sync bool) badger.Options {
+func badgerOptions(dir string, logger badger.Logger, sync bool) badger.Options {
 	return badger.DefaultOptions(dir).
 		WithSyncWrites(sync).
 		WithDetectConflicts(false). // one writer only
@@ -186,11 +197,14 @@ func badgerOptions(dir string, logger *slog.Logger, sync bool) badger.Options {
 		WithValueLogFileSize(64 << 20).
 		WithChecksumVerificationMode(options.OnBlockRead).
 		WithMetricsEnabled(false). // Badger's metrics are global variables
-		WithLogger(badgerLogger{logger})
+		WithLogger(logger)
 }
 
 // badgerLogger passes Badger's messages to slog. Those about normal work get the level debug.
-type badgerLogger struct{ log *slog.Logger }
+type badgerLogger struct {
+	log   *slog.Logger
+	check *tableCheck
+}
 
 func (l badgerLogger) format(format string, args []any) string {
 	return strings.TrimSpace(fmt.Sprintf(format, args...))
@@ -199,7 +213,11 @@ func (l badgerLogger) format(format string, args []any) string {
 func (l badgerLogger) Errorf(format string, args ...any)   { l.log.Error(l.format(format, args)) }
 func (l badgerLogger) Warningf(format string, args ...any) { l.log.Warn(l.format(format, args)) }
 func (l badgerLogger) Infof(format string, args ...any)    { l.log.Debug(l.format(format, args)) }
-func (l badgerLogger) Debugf(format string, args ...any)   { l.log.Debug(l.format(format, args)) }
+
+func (l badgerLogger) Debugf(format string, args ...any) {
+	l.log.Debug(l.format(format, args))
+	l.check.holdMerge(format)
+}
 
 // writeCurrent makes name the current database, atomically and durably.
 func writeCurrent(dir, name string) error {
@@ -252,8 +270,13 @@ func encodeRecord(m proto.Message) []byte {
 	return data
 }
 
+// getter is a transaction.
+type getter interface {
+	Get(key []byte) (*badger.Item, error)
+}
+
 // readRecord decodes the record at k into m and reports whether it exists.
-func readRecord(txn *badger.Txn, k key, m proto.Message) (bool, error) {
+func readRecord(txn getter, k key, m proto.Message) (bool, error) {
 	item, err := txn.Get(k)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return false, nil

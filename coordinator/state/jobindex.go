@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/state/scan"
 	"consort/shared/uws"
 )
 
@@ -42,8 +43,8 @@ type OpenAttempt struct {
 	RunLimitSeconds int64 // 0: unlimited
 }
 
-// jobIndex indexes the jobs that have not ended, in memory. It is built from the job records when a database is opened.
-// Keys in Badger would be slower: the short phases would leave long runs of deleted keys. Guarded by Store.mu.
+// jobIndex indexes the jobs that have not ended, in memory. It is built when a database is opened.
+// Lists in Badger would be slower: the short phases would leave long runs of deleted keys. Guarded by Store.mu.
 type jobIndex struct {
 	byID         map[string]*ActiveJob
 	byCreation   map[phaseOf]*timeline
@@ -76,25 +77,35 @@ func newJobIndex() *jobIndex {
 		openAttempts: map[string]map[string]*OpenAttempt{}, counts: map[phaseOf]int{}}
 }
 
-// buildJobIndex reads all jobs.
-func buildJobIndex(txn *badger.Txn) (*jobIndex, error) {
-	x := newJobIndex()
-	options := badger.DefaultIteratorOptions
-	options.Prefix = newKey(tagJob)
-	it := txn.NewIterator(options)
-	defer it.Close()
+// buildJobIndex reads the records that apply_jobindex.go writes.
+func buildJobIndex(txn *scan.Txn) (*jobIndex, error) {
+	x, v := newJobIndex(), &View{txn: txn}
+	counted, err := readAll[EndedJobs](v, newKey(tagEnded))
+	if err != nil {
+		return nil, err
+	}
+	for _, ended := range counted {
+		x.count(&Job{Owner: ended.Owner, Phase: ended.Phase}, int(ended.Count))
+	}
+
 	var active []*ActiveJob
-	for it.Rewind(); it.Valid(); it.Next() {
-		j := new(Job)
-		if err := it.Item().Value(func(data []byte) error { return proto.Unmarshal(data, j) }); err != nil {
-			return nil, corruptRecord(it.Item().Key(), err)
+	j := new(Job)
+	err = v.forEach(newKey(tagActive), nil, func(item *badger.Item) (bool, error) {
+		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, j) }); err != nil {
+			return false, corruptRecord(item.Key(), err)
 		}
+		j.Id = string(item.Key()[1:])
 		x.setOpenAttempt(j)
-		x.count(j, 1)
 		if a := activeOf(j); a != nil {
+			x.count(j, 1)
 			active = append(active, a)
 		}
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
 	}
+	x.byID = make(map[string]*ActiveJob, len(active))
 
 	// Adding a job at the end of a timeline is fast.
 	slices.SortFunc(active, func(a, b *ActiveJob) int { return cmp.Compare(a.CreatedUs, b.CreatedUs) })
@@ -144,7 +155,7 @@ func (x *jobIndex) update(before, after *Job) {
 
 // count adds n to the numbers of jobs in the phase of j.
 func (x *jobIndex) count(j *Job, n int) {
-	if j == nil || j.Deleted || isArchived(j) {
+	if !isListed(j) {
 		return
 	}
 	for _, k := range phasesOf(uws.Phase(intern(j.Phase)), intern(j.Owner)) {

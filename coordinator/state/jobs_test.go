@@ -412,7 +412,7 @@ func TestRetentionBeforeEnd(t *testing.T) {
 			test.prepare(w, 1)
 			due := w.head(jobID(1)).DestructionUs
 			w.time = due + 5e6
-			w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: due})
+			w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: due})
 			j := w.phase(jobID(1), test.want)
 			if isKept := j.DestructionUs > w.time; isKept != (test.want != "ARCHIVED") {
 				t.Errorf("destruction was due at %d and is now at %d", due, j.DestructionUs)
@@ -424,7 +424,7 @@ func TestRetentionBeforeEnd(t *testing.T) {
 	c := createJob(1)
 	c.Run = false
 	w.ok(c)
-	w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: maxTimeUs})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: maxTimeUs})
 	w.phase(jobID(1), "ARCHIVED") // a draft that its user forgot
 }
 
@@ -432,9 +432,9 @@ func TestArchive(t *testing.T) {
 	w := newTestStore(t).setUp()
 	w.completed(1)
 	due := w.head(jobID(1)).DestructionUs
-	w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: due - 1})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: due - 1})
 	w.phase(jobID(1), "COMPLETED")
-	var dues []DueJob
+	var dues []string
 	w.view(func(v *View) (err error) {
 		if next, err := v.NextDestruction(); err != nil || next != due {
 			t.Errorf("next destruction %d, %v", next, err)
@@ -442,9 +442,9 @@ func TestArchive(t *testing.T) {
 		dues, err = v.DestructionsDue(due, 10)
 		return err
 	})
-	diff(t, []DueJob{{Job: jobID(1), DueUs: due}}, dues)
-	w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: due})
-	w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: due})
+	diff(t, []string{jobID(1)}, dues)
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: due})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: due})
 	w.phase(jobID(1), "ARCHIVED")
 	w.purgeAll(0)
 	diff(t, []string(nil), w.list(ListQuery{Owner: "alice"}))
@@ -466,9 +466,9 @@ func TestArchive(t *testing.T) {
 	w.expect(command.Result_ILLEGAL_PHASE, &command.UpdateJob{Id: jobID(1), Label: proto.String("x")})
 	w.running(2)
 	w.ok(&command.UpdateJob{Id: jobID(2), DestructionUs: proto.Int64(due)})
-	w.ok(&command.ArchiveJob{Id: jobID(2), DueUs: due})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(2)}, DueUs: due})
 	if j := w.phase(jobID(2), "ARCHIVED"); j.EndedUs == 0 || !j.AttemptOpen {
 		t.Errorf("archived while running: %v", j)
 	}
-	w.ok(&command.DeleteJob{Id: jobID(2)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(2)}})
 }

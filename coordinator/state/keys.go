@@ -12,7 +12,7 @@ import (
 )
 
 // Format is the version of this schema. A store or snapshot with another one is refused.
-const Format = 3
+const Format = 4
 
 // All keys of the database. A key is a tag of one byte, followed by parts:
 //
@@ -46,6 +46,10 @@ const (
 	tagUsedBy   = 'b' // b id:source text:result id:user                 use of a result; names of the inputs, by comma
 	tagDestroy  = 'd' // d u64:microseconds id                           jobs by destruction time
 	tagPurge    = 'q' // q id                                            jobs that wait for a purge
+
+	// What a start reads to build the job index.
+	tagActive = '2' // 2 id                                              some fields of a Job, see indexedPart
+	tagEnded  = '3' // 3 text:owner text:phase                           EndedJobs
 
 	// Lists of jobs that are neither archived nor deleted.
 	tagListAll      = 'A' // A ^u64:created id                               of all owners
@@ -177,6 +181,8 @@ func versionBytes(v string) []byte {
 func keyMeta() key                            { return newKey(tagMeta) }
 func keyRaft() key                            { return newKey(tagRaft) }
 func keyJob(id string) key                    { return newKey(tagJob).raw(id) }
+func keyActive(id string) key                 { return newKey(tagActive).raw(id) }
+func keyEnded(owner, phase string) key        { return newKey(tagEnded).text(owner).text(phase) }
 func keySpec(id string) key                   { return newKey(tagSpec).raw(id) }
 func keyAttempt(id string, epoch uint64) key  { return newKey(tagAttempt).attempt(id, epoch) }
 func keyResults(id string) key                { return newKey(tagResults).raw(id) }

@@ -29,6 +29,8 @@ func TestKeys(t *testing.T) {
 		{"meta", keyMeta(), "6d"},
 		{"raft", keyRaft(), "4d"},
 		{"job", keyJob(id), "6a" + idHex},
+		{"active job", keyActive(id), "32" + idHex},
+		{"ended jobs", keyEnded("al", "ERROR"), "33616c00014552524f520001"},
 		{"spec", keySpec(id), "73" + idHex},
 		{"attempt", keyAttempt(id, 1), "61" + idHex + one},
 		{"results", keyResults(id), "72" + idHex},

@@ -161,7 +161,7 @@ func (v *View) page(prefix key, cursor []byte, tailLen, limit int,
 	}
 
 	seen, accepted, last := 0, 0, []byte(nil)
-	err = v.forEach(prefix, start, false, func(item *badger.Item) (bool, error) {
+	err = v.forEach(prefix, start, func(item *badger.Item) (bool, error) {
 		if accepted == limit || seen == 4*limit+64 {
 			next = last
 			return false, nil

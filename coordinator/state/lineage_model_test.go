@@ -48,7 +48,7 @@ func checkProvenanceIndexes(t rapid.TB, s *Store) {
 				return err
 			}
 		}
-		return v.forEach(nil, nil, true, func(item *badger.Item) (bool, error) {
+		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			k := string(item.KeyCopy(nil))
 			value, err := item.ValueCopy(nil)
 			switch {

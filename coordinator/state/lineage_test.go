@@ -339,7 +339,7 @@ func TestDiscover(t *testing.T) {
 	w.archive(2)
 	diff(t, []string{jobID(2)}, w.discover(ByParameter, "probe", "n", "8"))
 	diff(t, []string{jobID(1)}, w.discover(ByParameter, "probe", "n", "7"))
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	diff(t, []string{jobID(2)}, w.discover(ByOwner, "alice"))
 	w.purgeAll(64)
 	for i, found := range all() {
@@ -380,7 +380,7 @@ func TestIndexLimits(t *testing.T) {
 	}
 	w.ok(long)
 	w.ok(w.staged(2, w.lease(2)))
-	w.ok(&command.DeleteJob{Id: jobID(2)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(2)}})
 	w.purgeAll(64)
 
 	w.ok(createJob(3))
@@ -435,7 +435,7 @@ func TestDeleteLineage(t *testing.T) {
 	w.ok(draft)
 	purged := func(n int) {
 		t.Helper()
-		w.ok(&command.DeleteJob{Id: jobID(n)})
+		w.ok(&command.DeleteJobs{Ids: []string{jobID(n)}})
 		w.purgeAll(64)
 		checkProvenanceIndexes(t, w.s)
 	}

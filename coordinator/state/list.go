@@ -8,8 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dgraph-io/badger/v4"
-
+	"consort/coordinator/state/scan"
 	"consort/shared/uws"
 )
 
@@ -302,12 +301,12 @@ func (s *memorySource) close()   {}
 
 // keySource has the jobs of a list of keys, down to those created after a time.
 type keySource struct {
-	it      *badger.Iterator
+	it      *scan.Iterator
 	afterUs int64
 }
 
-func openKeySource(txn *badger.Txn, prefix key, from, afterUs int64) *keySource {
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+func openKeySource(txn *scan.Txn, prefix key, from, afterUs int64) *keySource {
+	it := txn.Scan(prefix)
 	it.Seek(slices.Clone(prefix).newest(from - 1))
 	return &keySource{it: it, afterUs: afterUs}
 }

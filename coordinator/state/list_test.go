@@ -27,7 +27,7 @@ func TestList(t *testing.T) {
 		case 2:
 			w.archive(n)
 		case 3:
-			w.ok(&command.DeleteJob{Id: c.Id})
+			w.ok(&command.DeleteJobs{Ids: []string{c.Id}})
 		case 4:
 			if c.Run {
 				w.ok(&command.ReportAttempt{Job: c.Id, Epoch: w.lease(n), Site: "obs", State: AttemptRunning})

@@ -160,29 +160,26 @@ func (m *model) apply(body proto.Message) command.Result_Code {
 			j.link = "revoked"
 			return ok
 		})
-	case *command.DeleteJob:
-		if j := m.jobs[c.Id]; j != nil {
+	case *command.DeleteJobs:
+		return m.forJobs(c.Ids, func(j *modelJob) {
 			j.abort()
 			j.deleted, j.readers, j.link = true, "", ""
-			return ok
-		}
-	case *command.ArchiveJob:
-		if j := m.jobs[c.Id]; j != nil {
+		})
+	case *command.ArchiveJobs:
+		return m.forJobs(c.Ids, func(j *modelJob) {
 			stays := !j.final() && j.phase != "PENDING" // because no user of the model chooses a date
 			if !j.deleted && !stays {
 				j.abort()
 				j.phase = "ARCHIVED"
 			}
-			return ok
-		}
+		})
 	case *command.Purge:
-		if j := m.jobs[c.Id]; j != nil {
+		return m.forJobs(c.Ids, func(j *modelJob) {
 			for epoch, a := range j.attempts {
 				mayStillCommit := !a.closed && !j.deleted && j.phase != "ARCHIVED"
 				a.staged = a.staged && (mayStillCommit || epoch == j.result)
 			}
-			return ok
-		}
+		})
 	case *command.GrantLeases:
 		m.grant(c)
 		return ok
@@ -504,16 +501,26 @@ func TestModel(t *testing.T) {
 	})
 }
 
+func (m *model) forJobs(ids []string, change func(*modelJob)) command.Result_Code {
+	if slices.ContainsFunc(ids, func(id string) bool { return m.jobs[id] == nil }) {
+		return command.Result_NOT_FOUND
+	}
+	for _, id := range ids {
+		change(m.jobs[id])
+	}
+	return command.Result_OK
+}
+
 // purgeAllQueued runs all waiting purges and returns their entries.
 func purgeAllQueued(t *rapid.T, w *testStore) []Entry {
 	var entries []Entry
 	for range 100 {
 		var queue []string
-		w.view(func(v *View) (err error) { queue, err = v.PurgeQueue(1); return err })
+		w.view(func(v *View) (err error) { queue, err = v.PurgeQueue(command.MaxJobs); return err })
 		if len(queue) == 0 {
 			return entries
 		}
-		e := w.entry(command.New("", &command.Purge{Id: queue[0], Limit: 64}))
+		e := w.entry(command.New("", &command.Purge{Ids: queue, Limit: 64}))
 		if _, err := w.s.ApplyBatch([]Entry{e}); err != nil {
 			t.Fatal(err)
 		}
@@ -527,7 +534,7 @@ func purgeAllQueued(t *rapid.T, w *testStore) []Entry {
 func hashRecords(t *rapid.T, s *Store) string {
 	h := sha256.New()
 	err := s.View(func(v *View) error {
-		return v.forEach(nil, nil, true, func(item *badger.Item) (bool, error) {
+		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			if item.Key()[0] == tagMeta {
 				return true, nil
 			}
@@ -635,7 +642,7 @@ func checkStore(t *rapid.T, s *Store) {
 		if a, b := describe(s.active), describe(fresh); a != b {
 			t.Fatalf("memory is\n%s\nrebuilt it is\n%s", a, b)
 		}
-		return v.forEach(nil, nil, true, func(item *badger.Item) (bool, error) {
+		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			k := item.KeyCopy(nil)
 			value, err := item.ValueCopy(nil)
 			switch k[0] {

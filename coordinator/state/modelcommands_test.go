@@ -42,9 +42,9 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		}
 		return &command.AbortJob{Id: id}
 	case "delete":
-		return &command.DeleteJob{Id: id}
+		return &command.DeleteJobs{Ids: drawMoreJobs(t, id)}
 	case "archive":
-		return &command.ArchiveJob{Id: id, DueUs: maxTimeUs}
+		return &command.ArchiveJobs{Ids: drawMoreJobs(t, id), DueUs: maxTimeUs}
 	case "seen":
 		return &command.MarkSeen{Id: id}
 	case "share":
@@ -57,7 +57,7 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 	case "unlink":
 		return &command.RevokeLink{Job: id, Id: "link000000"}
 	case "purge":
-		return &command.Purge{Id: id, Limit: 64}
+		return &command.Purge{Ids: drawMoreJobs(t, id)}
 	case "grant":
 		c := &command.GrantLeases{Site: "obs", WorkFolderId: "folder", Leases: []*command.Lease{{Job: id, Epoch: epoch}}}
 		for i := range rapid.IntRange(0, 2).Draw(t, "more") {
@@ -168,4 +168,9 @@ func outputs(n int) []*command.Output {
 	}
 	return []*command.Output{{Id: "answer", Sha256: files[0].Sha256, Size: 1},
 		{Id: "second", Sha256: files[1].Sha256, Size: 1}}
+}
+
+// drawMoreJobs returns a job, and sometimes a second one, which may be the same.
+func drawMoreJobs(t *rapid.T, id string) []string {
+	return append(rapid.SliceOfN(rapid.Map(rapid.IntRange(1, modelJobs), jobID), 0, 1).Draw(t, "more"), id)
 }

@@ -63,7 +63,7 @@ func TestNotices(t *testing.T) {
 			abortAs(w, "operator")
 		}, 1},
 		{"not wanted any more", func(w *testStore) { ask(w, ""); fail(w, "user", false) }, 0},
-		{"deleted", func(w *testStore) { fail(w, "user", false); w.ok(&command.DeleteJob{Id: jobID(1)}) }, 0},
+		{"deleted", func(w *testStore) { fail(w, "user", false); w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}}) }, 0},
 		{"archived", func(w *testStore) { fail(w, "user", false); w.archive(1) }, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {

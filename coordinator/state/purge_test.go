@@ -16,7 +16,7 @@ func (w *testStore) recordsWith(text string) []string {
 	w.t.Helper()
 	var found []string
 	w.view(func(v *View) error {
-		return v.forEach(nil, nil, true, func(item *badger.Item) (bool, error) {
+		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			if bytes.IndexByte([]byte{tagAudit, tagAuditUser, tagAuditLogin, tagUsage}, item.Key()[0]) >= 0 {
 				return true, nil
 			}
@@ -53,8 +53,8 @@ func (w *testStore) createWithCanary(n int, inputs ...*command.Input) {
 func TestDelete(t *testing.T) {
 	w := newTestStore(t).setUp()
 	w.createWithCanary(1)
-	w.ok(&command.DeleteJob{Id: jobID(1)})
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.view(func(v *View) error {
 		if _, err := v.Job(jobID(1)); !errors.Is(err, ErrNotFound) {
 			t.Errorf("a deleted job is there: %v", err)
@@ -65,8 +65,8 @@ func TestDelete(t *testing.T) {
 	w.expect(command.Result_NOT_FOUND, &command.RunJob{Id: jobID(1)})
 	w.expect(command.Result_NOT_FOUND, &command.AbortJob{Id: jobID(1)})
 	w.expect(command.Result_NOT_FOUND, &command.UpdateJob{Id: jobID(1)})
-	w.expect(command.Result_NOT_FOUND, &command.DeleteJob{Id: jobID(2)})
-	w.ok(&command.ArchiveJob{Id: jobID(1), DueUs: maxTimeUs})
+	w.expect(command.Result_NOT_FOUND, &command.DeleteJobs{Ids: []string{jobID(2)}})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(1)}, DueUs: maxTimeUs})
 	w.purgeAll(64)
 	if found := w.recordsWith("canary"); found != nil {
 		t.Errorf("left of the deleted job: %v", found)
@@ -80,8 +80,8 @@ func TestDelete(t *testing.T) {
 		t.Errorf("head: %v", j)
 	}
 	w.expect(command.Result_EXISTS, createJob(1)) // never given again
-	w.ok(&command.Purge{Id: jobID(1)})
-	if r := w.expect(command.Result_NOT_FOUND, &command.Purge{Id: jobID(5)}); !r.Done {
+	w.ok(&command.Purge{Ids: []string{jobID(1)}})
+	if r := w.expect(command.Result_NOT_FOUND, &command.Purge{Ids: []string{jobID(5)}}); !r.Done {
 		t.Error("the purge of no job is never done")
 	}
 }
@@ -98,7 +98,7 @@ func TestDeleteUsed(t *testing.T) {
 	w.createWithCanary(2, from(1))
 	w.createWithCanary(3, from(2))
 	for n := 1; n <= 2; n++ {
-		w.ok(&command.DeleteJob{Id: jobID(n)})
+		w.ok(&command.DeleteJobs{Ids: []string{jobID(n)}})
 		w.purgeAll(64)
 	}
 	w.view(func(v *View) error {
@@ -124,7 +124,7 @@ func TestDeleteUsed(t *testing.T) {
 		}
 		return nil
 	})
-	w.ok(&command.DeleteJob{Id: jobID(3)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(3)}})
 	w.purgeAll(64)
 	if found := w.recordsWith("canary"); found != nil {
 		t.Errorf("left of the deleted jobs: %v", found)
@@ -140,7 +140,7 @@ func TestDeleteWhileRunning(t *testing.T) {
 	w := newTestStore(t).setUp()
 	epoch := w.running(1)
 	w.staged(1, epoch)
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.purgeAll(0)
 	if open := w.s.OpenAttempts("obs"); len(open) != 1 || !open[0].Cancelling {
 		t.Errorf("open attempts: %v", open)
@@ -171,11 +171,11 @@ func TestPurgeInSteps(t *testing.T) {
 		}
 		w.ok(m)
 	}
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.ok(&command.CloseAttempt{Job: jobID(1), Epoch: epoch, Site: "obs"})
 	steps := 0
 	for ; ; steps++ {
-		if w.ok(&command.Purge{Id: jobID(1), Limit: 1000}).Done {
+		if w.ok(&command.Purge{Ids: []string{jobID(1)}, Limit: 1000}).Done {
 			break
 		}
 	}
@@ -222,7 +222,7 @@ func TestArchiveKeepsRecord(t *testing.T) {
 	w.purgeAll(64)
 	kept(1, record...)
 	kept(0, data...)
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.purgeAll(64)
 	kept(0, append(record, data...)...)
 }

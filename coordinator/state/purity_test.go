@@ -92,7 +92,7 @@ func checkImports(t *testing.T, name string, file *ast.File) {
 		if slices.Contains(forbidden, path) {
 			t.Errorf("%s imports %s: state knows no network, no randomness and no environment", name, path)
 		}
-		if path == "os" && !slices.Contains([]string{"files.go", "snapshot.go", "dump.go"}, name) {
+		if path == "os" && !slices.Contains([]string{"files.go", "snapshot.go", "dump.go", "check.go"}, name) {
 			t.Errorf("%s imports os: only opening, snapshots and dumps touch files", name)
 		}
 	}

@@ -3,7 +3,7 @@ package state
 import (
 	"sync/atomic"
 
-	"github.com/dgraph-io/badger/v4"
+	"consort/coordinator/state/scan"
 )
 
 // reader is the read-only transaction that all queries of one applied index share. Badger allows that: reads do not
@@ -11,15 +11,16 @@ import (
 //
 // A query cannot open a transaction of its own, because Badger waits until all commits in progress are on disk.
 type reader struct {
-	*badger.Txn
+	*scan.Txn
 	db    *database
 	users atomic.Int64 // queries and snapshots, and the store while the reader is the current one
 }
 
-// newReader returns a reader of everything that is committed. It has one user, the caller.
-func (db *database) newReader() *reader {
+// newReader returns a reader of everything that is committed. It has one user, the caller. written are the keys
+// that were set since the last reader.
+func (db *database) newReader(written []string) *reader {
 	db.readers.Add(1)
-	r := &reader{Txn: db.NewTransaction(false), db: db}
+	r := &reader{Txn: db.gaps.Begin(db.DB, written), db: db}
 	r.users.Store(1)
 	return r
 }
@@ -32,10 +33,11 @@ func (r *reader) release() {
 	}
 }
 
-// showCommitted lets queries see what is committed in db. update changes the fields that Store.mu guards, so that
-// readers see them and the database at the same applied index. The caller holds applying.
-func (s *Store) showCommitted(db *database, update func()) {
-	next := db.newReader()
+// showCommitted lets queries see what is committed in db. written are the keys that were set. update changes
+// the fields that Store.mu guards, so that readers see them and the database at the same applied index. The caller
+// holds applying.
+func (s *Store) showCommitted(db *database, written []string, update func()) {
+	next := db.newReader(written)
 	s.mu.Lock()
 	previous := s.reader
 	s.reader = next

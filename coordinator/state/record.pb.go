@@ -2662,6 +2662,67 @@ func (x *Link) GetRevokedUs() int64 {
 	return 0
 }
 
+// EndedJobs counts the jobs of an owner in a final phase, without archived and deleted ones.
+type EndedJobs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
+	Phase         string                 `protobuf:"bytes,2,opt,name=phase,proto3" json:"phase,omitempty"`
+	Count         int64                  `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndedJobs) Reset() {
+	*x = EndedJobs{}
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndedJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndedJobs) ProtoMessage() {}
+
+func (x *EndedJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
+func (*EndedJobs) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *EndedJobs) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *EndedJobs) GetPhase() string {
+	if x != nil {
+		return x.Phase
+	}
+	return ""
+}
+
+func (x *EndedJobs) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
@@ -2948,7 +3009,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x1d\n" +
 	"\n" +
-	"revoked_us\x18\x05 \x01(\x03R\trevokedUsB\x1bZ\x19consort/coordinator/stateb\x06proto3"
+	"revoked_us\x18\x05 \x01(\x03R\trevokedUs\"M\n" +
+	"\tEndedJobs\x12\x14\n" +
+	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05countB\x1bZ\x19consort/coordinator/stateb\x06proto3"
 
 var (
 	file_coordinator_state_record_proto_rawDescOnce sync.Once
@@ -2963,7 +3028,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(OccurrenceRecord_Kind)(0),  // 0: consort.state.v1.OccurrenceRecord.Kind
 	(*Meta)(nil),                // 1: consort.state.v1.Meta
@@ -2993,40 +3058,41 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*AuditEntry)(nil),          // 25: consort.state.v1.AuditEntry
 	(*Sharing)(nil),             // 26: consort.state.v1.Sharing
 	(*Link)(nil),                // 27: consort.state.v1.Link
-	(*command.Parameter)(nil),   // 28: consort.command.v1.Parameter
-	(*command.Input)(nil),       // 29: consort.command.v1.Input
-	(*command.Resources)(nil),   // 30: consort.command.v1.Resources
-	(*command.Retry)(nil),       // 31: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),  // 32: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),       // 33: consort.command.v1.Facts
-	(*command.File)(nil),        // 34: consort.command.v1.File
-	(*command.Output)(nil),      // 35: consort.command.v1.Output
-	(*command.BundleFile)(nil),  // 36: consort.command.v1.BundleFile
-	(*command.Result)(nil),      // 37: consort.command.v1.Result
-	(*command.Fragment)(nil),    // 38: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0), // 39: consort.command.v1.SetAccess.Kind
+	(*EndedJobs)(nil),           // 28: consort.state.v1.EndedJobs
+	(*command.Parameter)(nil),   // 29: consort.command.v1.Parameter
+	(*command.Input)(nil),       // 30: consort.command.v1.Input
+	(*command.Resources)(nil),   // 31: consort.command.v1.Resources
+	(*command.Retry)(nil),       // 32: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),  // 33: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),       // 34: consort.command.v1.Facts
+	(*command.File)(nil),        // 35: consort.command.v1.File
+	(*command.Output)(nil),      // 36: consort.command.v1.Output
+	(*command.BundleFile)(nil),  // 37: consort.command.v1.BundleFile
+	(*command.Result)(nil),      // 38: consort.command.v1.Result
+	(*command.Fragment)(nil),    // 39: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0), // 40: consort.command.v1.SetAccess.Kind
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	4,  // 0: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	26, // 1: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	28, // 2: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	29, // 3: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	30, // 4: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	31, // 5: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	29, // 2: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	30, // 3: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	31, // 4: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	32, // 5: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	6,  // 6: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	32, // 7: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	33, // 8: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	34, // 9: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	35, // 10: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	36, // 11: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	28, // 12: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	37, // 13: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	38, // 14: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	33, // 7: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	34, // 8: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	35, // 9: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	36, // 10: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	37, // 11: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	29, // 12: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	38, // 13: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	39, // 14: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	0,  // 15: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
 	17, // 16: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
 	19, // 17: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
 	22, // 18: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	39, // 19: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	40, // 19: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
 	27, // 20: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
 	21, // [21:21] is the sub-list for method output_type
 	21, // [21:21] is the sub-list for method input_type
@@ -3046,7 +3112,7 @@ func file_coordinator_state_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

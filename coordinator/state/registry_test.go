@@ -157,10 +157,10 @@ func TestContent(t *testing.T) {
 		w.view(func(v *View) (err error) { found, err = v.Unreferenced(maxTimeUs, 10); return err })
 		return found
 	}
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.purgeAll(0)
 	diff(t, []string{sha(jobID(1))}, unreferenced())
-	w.ok(&command.DeleteJob{Id: jobID(2)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(2)}})
 	w.purgeAll(0)
 	if got := unreferenced(); len(got) != 3 {
 		t.Errorf("unreferenced: %v", got)

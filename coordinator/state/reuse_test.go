@@ -34,7 +34,7 @@ func TestReuse(t *testing.T) {
 	diff(t, []string{jobID(3) + " in", jobID(2) + " in", jobID(1) + " in"}, w.uses(prov.UploadID("up").Local))
 	diff(t, []string{jobID(3), jobID(2), jobID(1)}, w.discover(ByParameter, "probe", "n", "7"))
 
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.purgeAll(64)
 	diff(t, []string{prov.ResultID(jobID(2), "answer").Local, prov.ResultID(jobID(3), "answer").Local},
 		w.occurrences("answer1"))
@@ -58,7 +58,7 @@ func TestReuse(t *testing.T) {
 	})
 	checkProvenanceIndexes(t, w.s)
 	for n := 2; n <= 3; n++ {
-		w.ok(&command.DeleteJob{Id: jobID(n)})
+		w.ok(&command.DeleteJobs{Ids: []string{jobID(n)}})
 	}
 	w.purgeAll(64)
 	for n := 2; n <= 3; n++ {
@@ -76,7 +76,7 @@ func TestReuseRefused(t *testing.T) {
 	w.archive(3)
 	w.complete(4, fetched("far", "cube"), urlInput("far"))
 	w.complete(5, nil)
-	w.ok(&command.DeleteJob{Id: jobID(5)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(5)}})
 	w.ok(&command.PublishDefinition{Name: "probe", Version: "2.0", Digest: "sha256:4567"})
 	edited := func(edit func(*command.CreateJob)) *command.CreateJob {
 		c := reuseJob(9, 1, uploadInput("in", "up"))

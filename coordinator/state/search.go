@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgraph-io/badger/v4"
-
+	"consort/coordinator/state/scan"
 	"consort/shared/ids"
 )
 
@@ -105,9 +104,9 @@ func (s *foundSource) close()   {}
 //   - If few jobs have one of the words, their keys are read and sorted.
 //   - If many jobs have a word, but few different words begin like it, the lists of these words are merged. The lists
 //     of codes with such a name are added.
-func openSearch(txn *badger.Txn, q ListQuery, search []searchWord, from int64) ([]jobSource, error) {
+func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]jobSource, error) {
 	r := &wordReader{txn: txn, query: q, prefix: prefixWords(q), codes: codesOf(txn, q),
-		it: txn.NewIterator(badger.IteratorOptions{Prefix: prefixWords(q)})}
+		it: txn.Scan(prefixWords(q))}
 	defer r.it.Close()
 	for i := range search {
 		if slices.ContainsFunc(r.codes, search[i].matchesCode) {
@@ -139,20 +138,20 @@ func openSearch(txn *badger.Txn, q ListQuery, search []searchWord, from int64) (
 
 // wordReader reads the index of words.
 type wordReader struct {
-	txn    *badger.Txn
+	txn    *scan.Txn
 	query  ListQuery
 	codes  []string // names of the codes that the searched jobs can have
 	prefix key      // of all words of the searched jobs
-	it     *badger.Iterator
+	it     *scan.Iterator
 }
 
 // codesOf returns the names of all codes, or that of the query.
-func codesOf(txn *badger.Txn, q ListQuery) []string {
+func codesOf(txn *scan.Txn, q ListQuery) []string {
 	if q.Definition != "" {
 		return []string{q.Definition}
 	}
 	prefix := newKey(tagDefinition)
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	it := txn.Scan(prefix)
 	defer it.Close()
 	var names []string
 	for it.Rewind(); it.Valid(); it.Next() {
@@ -186,8 +185,8 @@ func (r *wordReader) find(word *searchWord) (found []FoundJob, complete bool, er
 }
 
 // findByID returns the jobs whose id has a prefix. complete is false if there are more.
-func findByID(txn *badger.Txn, id string) (found []FoundJob, complete bool, err error) {
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: keyJob(id)})
+func findByID(txn *scan.Txn, id string) (found []FoundJob, complete bool, err error) {
+	it := txn.Scan(keyJob(id))
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		if len(found) == maxSearchedIDs {

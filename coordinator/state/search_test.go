@@ -90,7 +90,7 @@ func TestSearch(t *testing.T) {
 	other.Definition, other.Version, other.Digest = "wide-fold", "2", "e"
 	w.ok(other)
 	w.archive(6)
-	w.ok(&command.DeleteJob{Id: jobID(7)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(7)}})
 	label := "new name"
 	w.ok(&command.UpdateJob{Id: jobID(8), Label: &label, SetInputs: []*command.Input{
 		{Name: "image", FileName: "late.fits", Sha256: sha("late"), Size: 1}}})
@@ -165,7 +165,7 @@ func TestSearchArchivedByID(t *testing.T) {
 		c := createJob(n)
 		c.Run = false
 		batch = append(batch, w.entry(command.New("", c)),
-			w.entry(command.New("", &command.ArchiveJob{Id: c.Id, DueUs: maxTimeUs})))
+			w.entry(command.New("", &command.ArchiveJobs{Ids: []string{c.Id}, DueUs: maxTimeUs})))
 	}
 	if _, err := w.s.ApplyBatch(batch); err != nil {
 		t.Fatal(err)
@@ -217,7 +217,7 @@ func TestSearchManyInputs(t *testing.T) {
 			}
 		}
 	}
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 }
 
 // TestFrequentWords checks each way to find jobs: a word that few jobs have, one that many have, and the start of many

@@ -4,13 +4,14 @@ import (
 	"encoding/hex"
 	"strings"
 
-	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/state/scan"
 )
 
 // findFiles looks up the jobs whose results have a searched SHA-256, also in a collection. The index of words has only
 // inputs and the first results. If very many files have the same content, it finds some of their jobs.
-func findFiles(txn *badger.Txn, search []searchWord) error {
+func findFiles(txn *scan.Txn, search []searchWord) error {
 	for i := range search {
 		if search[i].sha == "" {
 			continue
@@ -23,9 +24,9 @@ func findFiles(txn *badger.Txn, search []searchWord) error {
 	return nil
 }
 
-func jobsWithFile(txn *badger.Txn, sha string) (found []FoundJob, err error) {
+func jobsWithFile(txn *scan.Txn, sha string) (found []FoundJob, err error) {
 	wholeBytes, _ := hex.DecodeString(sha[:len(sha)&^1])
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: newKey(tagOccurrence).bytes(wholeBytes)})
+	it := txn.Scan(newKey(tagOccurrence).bytes(wholeBytes))
 	defer it.Close()
 	it.Rewind()
 	for n := 0; it.Valid() && n < maxSearchedKeys && len(found) < maxSearchedIDs; n++ {
@@ -44,7 +45,7 @@ func jobsWithFile(txn *badger.Txn, sha string) (found []FoundJob, err error) {
 }
 
 // addMaker adds the job that made a file, if the file is visible.
-func addMaker(txn *badger.Txn, found []FoundJob, r *OccurrenceRecord) ([]FoundJob, error) {
+func addMaker(txn *scan.Txn, found []FoundJob, r *OccurrenceRecord) ([]FoundJob, error) {
 	get := func(k key, m proto.Message) (bool, error) { return readRecord(txn, k, m) }
 	entity, err := visibleEntity(r, get)
 	if entity == "" || err != nil {

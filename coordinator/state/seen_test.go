@@ -49,7 +49,7 @@ func TestUnseenProblems(t *testing.T) {
 	}
 	w.expect(command.Result_ILLEGAL_PHASE, &command.MarkSeen{Id: jobID(4)})
 	w.expect(command.Result_NOT_FOUND, &command.MarkSeen{Id: jobID(99)})
-	w.ok(&command.DeleteJob{Id: jobID(7)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(7)}})
 	want(5, 4, 2)
 	w.ok(&command.AbortJob{Id: jobID(4)})
 	w.archive(5)

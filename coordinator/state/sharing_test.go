@@ -50,7 +50,7 @@ func TestSharing(t *testing.T) {
 		t.Error("a command that changes nothing changed the version")
 	}
 	diff(t, &Sharing{Users: []string{"ada", "bob"}, Groups: []string{"radio"}}, w.head(jobID(1)).Sharing)
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.expect(command.Result_NOT_FOUND, &command.ShareJob{Id: jobID(1), AddUsers: []string{"ada"}})
 	if got := w.head(jobID(1)); got.Sharing != nil {
 		t.Errorf("the deleted job has %v", got.Sharing)
@@ -116,7 +116,7 @@ func TestListOfSharedJobs(t *testing.T) {
 		diff(t, c.want, w.list(q))
 	}
 	w.ok(&command.ShareJob{Id: jobID(3), RemoveUsers: []string{"bob"}, RemoveGroups: []string{"radio"}})
-	w.ok(&command.DeleteJob{Id: jobID(2)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(2)}})
 	diff(t, []string{jobID(1)}, w.list(ofBob))
 }
 

@@ -3,6 +3,7 @@ package state
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -68,6 +69,9 @@ func (s *Snapshot) Close() {
 
 // WriteTo writes the snapshot's stream to w, for Restore.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+	if err := s.reader.db.check.wait(context.Background()); err != nil { // damage must not reach other nodes
+		return 0, fmt.Errorf("write snapshot: %w", err)
+	}
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	if err != nil {
 		return 0, fmt.Errorf("write snapshot: %w", err)
@@ -381,7 +385,7 @@ func (b *blockReader) readTrailer() (trailer, error) {
 func (s *Store) Hash() ([]byte, error) {
 	h := sha256.New()
 	err := s.View(func(v *View) error {
-		return v.forEach(nil, nil, true, func(item *badger.Item) (bool, error) {
+		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			if item.Key()[0] == tagRaft {
 				return true, nil
 			}

@@ -83,6 +83,8 @@ type Config struct {
 
 	// unsafeNoSync writes without syncs: faster tests, which do not cut the power.
 	unsafeNoSync bool
+	// delayCheck, in tests, lets the check in the background wait until it is closed.
+	delayCheck chan struct{}
 }
 
 // Store is the state of one node. Its methods may be called from several goroutines.
@@ -103,7 +105,7 @@ type Store struct {
 
 	replaced sync.WaitGroup // databases replaced by a restore that still have readers
 
-	definitionsVersion atomic.Uint64 // see Published
+	definitionsVersion atomic.Uint64 // see DefinitionsVersion
 	accounts           *Accounts     // has its own lock
 }
 
@@ -116,7 +118,7 @@ type cache struct {
 }
 
 // Open opens the state in cfg.Dir, or creates an empty one. Errors are ErrNewer, ErrOlder, ErrForeign, ErrCorrupt,
-// ErrLocked or those of the file system.
+// ErrLocked or those of the file system. Most files are checked afterwards: see WaitChecked.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Publish == nil {
 		cfg.Publish = func([]Event) {}
@@ -124,25 +126,26 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, accounts: NewAccounts()}
 	db, err := openCurrent(cfg)
 	if err != nil {
-		return nil, openError(cfg, err)
+		return nil, withAdvice("open", cfg, err)
 	}
 	c, err := loadCache(db)
 	if err != nil {
-		return nil, errors.Join(openError(cfg, err), db.Close())
+		return nil, errors.Join(withAdvice("open", cfg, err), db.Close())
 	}
 	s.switchTo(db, c)
 	return s, nil
 }
 
-func openError(cfg Config, err error) error {
+// withAdvice names the folder in an error, and says what to do about damage.
+func withAdvice(doing string, cfg Config, err error) error {
 	if errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("open state in %s: %w; restore the whole data folder from one backup", cfg.Dir, err)
+		return fmt.Errorf("%s state in %s: %w; restore the whole data folder from one backup", doing, cfg.Dir, err)
 	}
-	return fmt.Errorf("open state in %s: %w", cfg.Dir, err)
+	return fmt.Errorf("%s state in %s: %w", doing, cfg.Dir, err)
 }
 
 func loadCache(db *database) (cache, error) {
-	txn := db.NewTransaction(false)
+	txn := db.gaps.Begin(db.DB, nil)
 	defer txn.Discard()
 	meta, err := readMeta(txn)
 	if err != nil {
@@ -165,15 +168,15 @@ func loadCache(db *database) (cache, error) {
 
 // switchTo makes db the current database.
 func (s *Store) switchTo(db *database, c cache) {
-	s.showCommitted(db, func() {
+	s.showCommitted(db, nil, func() {
 		s.current, s.cache = db, c
 		s.accounts.replace(c.loaded)
 		s.definitionsVersion.Add(1)
 	})
 }
 
-// Published returns a number that changes whenever definitions may have changed. A caller that reads the number first
-// and definitions after it may cache the definitions until the number changes.
+// DefinitionsVersion returns a number that changes whenever definitions may have changed. A caller that reads the
+// number first and definitions after it may cache the definitions until the number changes.
 func (s *Store) DefinitionsVersion() uint64 { return s.definitionsVersion.Load() }
 
 // Close waits for running queries and snapshots, and closes the store.
@@ -214,7 +217,7 @@ func (s *Store) LastTime() time.Time {
 	return time.UnixMicro(s.meta.LastTimeUs).UTC()
 }
 
-// JumpedAt returns the time of the last command that came more than a day (ClockJump) after the one before it; the zero
+// LastClockJump returns the time of the last command that came more than MinClockJump after the one before it; the zero
 // time when there was none. Either the cluster was off before it, or the clock of a leader jumped.
 func (s *Store) LastClockJump() time.Time {
 	s.mu.RLock()
@@ -244,7 +247,7 @@ func (s *Store) StoreConfiguration(index uint64, configuration []byte) error {
 	if err := txn.Commit(); err != nil {
 		return fmt.Errorf("store raft configuration: %w", err)
 	}
-	s.showCommitted(s.current, func() { s.raft = proto.CloneOf(record) })
+	s.showCommitted(s.current, []string{string(keyRaft())}, func() { s.raft = proto.CloneOf(record) })
 	return nil
 }
 

@@ -43,7 +43,7 @@ func TestOpenRefuses(t *testing.T) {
 			ErrOlder},
 		{"no format", func(t *testing.T, dir string) { write(t, dir, keyMeta(), encodeRecord(&Meta{})) }, ErrCorrupt},
 		{"broken meta", func(t *testing.T, dir string) { write(t, dir, keyMeta(), []byte{0xff}) }, ErrCorrupt},
-		{"broken head", func(t *testing.T, dir string) { write(t, dir, keyJob(jobID(1)), []byte{0xff}) }, ErrCorrupt},
+		{"broken head", func(t *testing.T, dir string) { write(t, dir, keyActive(jobID(1)), []byte{0xff}) }, ErrCorrupt},
 		{"in use", func(t *testing.T, dir string) { openStore(t, dir) }, ErrLocked},
 		{"broken CURRENT", func(t *testing.T, dir string) {
 			openStore(t, dir).Close()

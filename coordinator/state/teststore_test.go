@@ -255,7 +255,7 @@ func (w *testStore) cannotLease(n int, epoch uint64) {
 func (w *testStore) archive(n int) {
 	w.t.Helper()
 	w.ok(&command.UpdateJob{Id: jobID(n), DestructionUs: proto.Int64(w.time)})
-	w.ok(&command.ArchiveJob{Id: jobID(n), DueUs: maxTimeUs})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(n)}, DueUs: maxTimeUs})
 }
 
 func (w *testStore) running(n int) uint64 {
@@ -299,11 +299,11 @@ func (w *testStore) purgeAll(limit int32) {
 	w.t.Helper()
 	for range 1000 {
 		var queue []string
-		w.view(func(v *View) (err error) { queue, err = v.PurgeQueue(1); return err })
+		w.view(func(v *View) (err error) { queue, err = v.PurgeQueue(command.MaxJobs); return err })
 		if len(queue) == 0 {
 			return
 		}
-		w.ok(&command.Purge{Id: queue[0], Limit: limit})
+		w.ok(&command.Purge{Ids: queue, Limit: limit})
 	}
 	w.t.Fatal("the purge does not end")
 }
@@ -312,7 +312,7 @@ func (w *testStore) purgeAll(limit int32) {
 func (v *View) JobsUsingResults(id string) ([]string, error) {
 	var users []string
 	seen := map[string]bool{}
-	err := v.forEach(newKey(tagUsedBy).raw(id), nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(newKey(tagUsedBy).raw(id), nil, func(item *badger.Item) (bool, error) {
 		k := item.Key()
 		if user := string(k[len(k)-ids.JobLen:]); !seen[user] {
 			seen[user] = true

@@ -1,9 +1,11 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
@@ -102,7 +104,7 @@ func (t *tx) has(k key) bool {
 	return ok
 }
 
-// storedKeys returns up to limit keys with the prefix, without the writes of this command.
+// storedKeys returns up to limit keys with the prefix, as they are after the writes so far.
 func (t *tx) storedKeys(prefix key, limit int) []key {
 	return t.storedKeysFrom(prefix, prefix, limit)
 }
@@ -112,13 +114,43 @@ func (t *tx) storedKeysFrom(prefix, start key, limit int) []key {
 	if t.err != nil || limit <= 0 {
 		return nil
 	}
-	it := t.batch.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
+
+	// An iterator of the batch's own transaction would sort all of its writes first.
 	var keys []key
-	for it.Seek(start); it.Valid() && len(keys) < limit; it.Next() {
-		keys = append(keys, it.Item().KeyCopy(nil))
+	written := map[string]bool{}
+	for _, w := range slices.Backward(t.uncommitted(string(prefix))) {
+		if w.isSet && !written[w.key] && w.key >= string(start) {
+			keys = append(keys, key(w.key))
+		}
+		written[w.key] = true
 	}
-	return keys
+
+	it := t.batch.store.reader.Scan(prefix)
+	defer it.Close()
+	it.Seek(start)
+	for found := 0; it.Valid() && found < limit; it.Next() {
+		if !written[string(it.Item().Key())] {
+			keys = append(keys, it.Item().KeyCopy(nil))
+			found++
+		}
+	}
+	slices.SortFunc(keys, func(a, b key) int { return bytes.Compare(a, b) })
+	return keys[:min(len(keys), limit)]
+}
+
+// uncommitted returns the writes of the batch and of this command whose keys have a prefix, oldest first.
+func (t *tx) uncommitted(prefix string) (writes []keyWrite) {
+	for _, w := range t.batch.writes {
+		if strings.HasPrefix(w.key, prefix) {
+			writes = append(writes, w)
+		}
+	}
+	for _, k := range t.writeOrder {
+		if strings.HasPrefix(k, prefix) {
+			writes = append(writes, keyWrite{k, t.writes[k] != nil})
+		}
+	}
+	return writes
 }
 
 // moveToBatch adds the writes of an accepted command to the batch.
@@ -139,8 +171,8 @@ func (t *tx) moveToBatch() error {
 		if err != nil {
 			return fmt.Errorf("write %q: %w", k, err)
 		}
+		b.writes = append(b.writes, keyWrite{name, value != nil})
 	}
-	b.keys += keys
 	b.bytes += bytes
 	b.changes = append(b.changes, t.changes...)
 	b.events = append(b.events, t.events...)
@@ -179,6 +211,7 @@ func (t *tx) saveJob(before, after *Job) {
 	}
 
 	t.updateUsage(before, after)
+	t.updateIndexRecords(before, after)
 
 	saved := proto.CloneOf(after)
 	t.changes = append(t.changes, change{before: before, after: saved})

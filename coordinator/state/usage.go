@@ -19,7 +19,7 @@ func (v *View) ExpiringJobs(owner string, limit int) ([]*Job, error) {
 // firstJobs returns the first jobs of an index whose keys end with the id of a job.
 func (v *View) firstJobs(prefix key, limit int) ([]*Job, error) {
 	var found []*Job
-	err := v.forEach(prefix, nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
 		if len(found) >= limit {
 			return false, nil
 		}

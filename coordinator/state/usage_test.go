@@ -48,9 +48,9 @@ func TestLargestAndExpiring(t *testing.T) {
 		})
 	}
 	check([]int{1, 2, 0}, []int{3, 2, 1})
-	w.ok(&command.DeleteJob{Id: jobID(1)})
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
 	w.ok(&command.UpdateJob{Id: jobID(3), DestructionUs: proto.Int64(w.time + 1e12)})
-	w.ok(&command.ArchiveJob{Id: jobID(2), DueUs: maxTimeUs})
+	w.ok(&command.ArchiveJobs{Ids: []string{jobID(2)}, DueUs: maxTimeUs})
 	check([]int{0}, []int{0, 3})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/state/scan"
 	"consort/shared/ids"
 )
 
@@ -17,9 +18,9 @@ import (
 // keep and change what its methods return.
 type View struct {
 	store  *Store
-	txn    *badger.Txn
+	txn    *scan.Txn
 	meta   *Meta
-	usedBy *badger.Iterator // over all keys of tagUsedBy; nil until it is needed
+	usedBy *scan.Iterator // over all keys of tagUsedBy; nil until it is needed
 }
 
 // View calls fn with the current state, and returns its error. fn should return soon: until then Badger cannot remove
@@ -67,13 +68,9 @@ func readOne[M proto.Message](v *View, k key, m M) (M, error) {
 
 // forEach calls fn with the keys of a prefix, from start on (nil: all), until it returns false. An item is valid only
 // during the call.
-func (v *View) forEach(prefix, start key, values bool, fn func(item *badger.Item) (more bool, err error)) error {
-	options := badger.IteratorOptions{Prefix: prefix, PrefetchValues: values, PrefetchSize: 16}
-	it := v.txn.NewIterator(options)
+func (v *View) forEach(prefix, start key, fn func(item *badger.Item) (more bool, err error)) error {
+	it := v.txn.Scan(prefix)
 	defer it.Close()
-	if start == nil {
-		start = prefix
-	}
 	for it.Seek(start); it.Valid(); it.Next() {
 		if more, err := fn(it.Item()); err != nil || !more {
 			return err
@@ -88,7 +85,7 @@ func readAll[T any, M interface {
 	proto.Message
 }](v *View, prefix key) ([]M, error) {
 	var found []M
-	err := v.forEach(prefix, nil, true, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
 		m := M(new(T))
 		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, m) }); err != nil {
 			return false, corruptRecord(item.Key(), err)
@@ -161,7 +158,7 @@ type MemberUse struct{ Path, Job string }
 func (v *View) MemberUses(id, collection string, limit int) ([]MemberUse, error) {
 	prefix := newKey(tagUsedBy).raw(id).raw(collection + "/")
 	var found []MemberUse
-	err := v.forEach(prefix, nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
 		k := item.Key()
 		if len(found) == limit || len(k) < len(prefix)+2+ids.JobLen {
 			return false, nil
@@ -190,7 +187,7 @@ const maxTaken = 8
 func (v *View) UsedResults(id string, limit int) (map[string]ResultUses, error) {
 	prefix := newKey(tagUsedBy).raw(id)
 	if v.usedBy == nil { // creating an iterator is slow, so one serves all calls of the view
-		v.usedBy = v.txn.NewIterator(badger.IteratorOptions{Prefix: newKey(tagUsedBy)})
+		v.usedBy = v.txn.Scan(newKey(tagUsedBy))
 	}
 	used := map[string]ResultUses{}
 	for v.usedBy.Seek(prefix); v.usedBy.ValidForPrefix(prefix); {
@@ -241,7 +238,7 @@ type SiteFragment struct {
 func (v *View) SiteFragments(site string, from uint64, limit int) ([]SiteFragment, error) {
 	prefix := newKey(tagSiteFragment).text(site)
 	var found []SiteFragment
-	err := v.forEach(prefix, newKey(tagSiteFragment).text(site).u64(from), false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(prefix, newKey(tagSiteFragment).text(site).u64(from), func(item *badger.Item) (bool, error) {
 		tail := item.Key()[len(prefix):]
 		found = append(found, SiteFragment{Number: keyU64(tail), Job: string(tail[8 : 8+ids.JobLen]),
 			Epoch: keyU64(tail[8+ids.JobLen:])})
@@ -351,7 +348,7 @@ func (v *View) IsDefinitionFile(sha string) (found bool, err error) {
 		return false, nil
 	}
 	prefix := newKey(tagReference).sha(sha).raw(string(holderDefinition))
-	err = v.forEach(prefix, nil, false, func(*badger.Item) (bool, error) {
+	err = v.forEach(prefix, nil, func(*badger.Item) (bool, error) {
 		found = true
 		return false, nil
 	})
@@ -361,7 +358,7 @@ func (v *View) IsDefinitionFile(sha string) (found bool, err error) {
 // Unreferenced returns up to limit files that have had no reference since before a time, in microseconds.
 func (v *View) Unreferenced(beforeUs int64, limit int) ([]string, error) {
 	var found []string
-	err := v.forEach(newKey(tagUnreferenced), nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(newKey(tagUnreferenced), nil, func(item *badger.Item) (bool, error) {
 		k := item.Key()
 		if len(found) == limit || int64(keyU64(k[1:])) >= beforeUs {
 			return false, nil
@@ -372,40 +369,33 @@ func (v *View) Unreferenced(beforeUs int64, limit int) ([]string, error) {
 	return found, err
 }
 
-// DueJob is a job whose destruction time has come.
-type DueJob struct {
-	Job   string
-	DueUs int64
-}
-
 // DestructionsDue returns up to limit jobs to be destroyed at or before a time, in microseconds.
-func (v *View) DestructionsDue(us int64, limit int) ([]DueJob, error) {
-	var found []DueJob
-	err := v.forEach(newKey(tagDestroy), nil, false, func(item *badger.Item) (bool, error) {
+func (v *View) DestructionsDue(us int64, limit int) ([]string, error) {
+	var found []string
+	err := v.forEach(newKey(tagDestroy), nil, func(item *badger.Item) (bool, error) {
 		k := item.Key()
-		due := int64(keyU64(k[1:]))
-		if len(found) == limit || due > us {
+		if len(found) == limit || int64(keyU64(k[1:])) > us {
 			return false, nil
 		}
-		found = append(found, DueJob{Job: string(k[9:]), DueUs: due})
+		found = append(found, string(k[9:]))
 		return true, nil
 	})
 	return found, err
 }
 
 // NextDestruction returns the earliest destruction time, 0 when there is none.
-func (v *View) NextDestruction() (int64, error) {
-	due, err := v.DestructionsDue(maxTimeUs, 1)
-	if err != nil || len(due) == 0 {
-		return 0, err
-	}
-	return due[0].DueUs, nil
+func (v *View) NextDestruction() (us int64, err error) {
+	err = v.forEach(newKey(tagDestroy), nil, func(item *badger.Item) (bool, error) {
+		us = int64(keyU64(item.Key()[1:]))
+		return false, nil
+	})
+	return us, err
 }
 
 // PurgeQueue returns up to limit jobs that wait for a purge.
 func (v *View) PurgeQueue(limit int) ([]string, error) {
 	var found []string
-	err := v.forEach(newKey(tagPurge), nil, false, func(item *badger.Item) (bool, error) {
+	err := v.forEach(newKey(tagPurge), nil, func(item *badger.Item) (bool, error) {
 		if len(found) == limit {
 			return false, nil
 		}

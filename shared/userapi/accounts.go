@@ -137,19 +137,27 @@ type AccessList struct {
 
 // sendJSON sends a body and decodes the response, if into is not nil.
 func (c *Client) sendJSON(ctx context.Context, method, path string, body, into any) error {
+	r, err := c.jsonRequest(method, path, body, into)
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, r)
+}
+
+func (c *Client) jsonRequest(method, path string, body, into any) (*request, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
-		return fmt.Errorf("encode the request: %w", err)
+		return nil, fmt.Errorf("encode the request: %w", err)
 	}
 	consume := func(*http.Response) error { return nil }
 	if into != nil {
 		consume = c.decodeInto(into)
 	}
-	return c.do(ctx, &request{
+	return &request{
 		method: method, path: APIPrefix + path, repeatable: method != http.MethodPost,
 		header: http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json, application/problem+json"}},
 		body:   func() io.Reader { return bytes.NewReader(data) }, length: int64(len(data)), consume: consume,
-	})
+	}, nil
 }
 
 // Accounts returns all users.

@@ -359,12 +359,38 @@ func (a *App) jobAbortCommand() *cobra.Command {
 }
 
 func (a *App) jobDeleteCommand() *cobra.Command {
-	cmd := a.eachJobCommand("rm ID...", "Delete jobs with their files",
+	cmd := command("rm ID...", "Delete jobs with their files",
 		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
 
 Of the provenance, only the part that results of other jobs depend on remains.`,
-		`  consort job rm j01ke5nz`, "is deleted",
-		func(ctx context.Context, c *userapi.Client, job *userapi.Job) error { return c.Delete(ctx, job.Ref()) })
+		`  consort job rm j01ke5nz`, argumentCount(1, -1), a.deleteJobs)
 	cmd.Aliases = []string{"delete"}
 	return cmd
+}
+
+// deleteJobs finds all jobs first, so that a wrong id deletes nothing.
+func (a *App) deleteJobs(cmd *cobra.Command, args []string) error {
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	var found []string
+	for _, text := range args {
+		job, err := a.findJob(cmd.Context(), c, text)
+		if err != nil {
+			return err
+		}
+		found = append(found, job.ID)
+	}
+	for part := range slices.Chunk(found, userapi.MaxDeletedJobs) {
+		if err := c.DeleteJobs(cmd.Context(), part); err != nil {
+			return err
+		}
+		for _, id := range part {
+			a.notify("%s is deleted.", id)
+		}
+	}
+	return nil
 }

@@ -222,8 +222,10 @@ func missingHardware(u *user) {
 
 func deleteRunning(u *user) {
 	ref := u.startProcessTree()
-	if err := u.client.Delete(u.Context(), ref); err != nil {
-		u.Fatal(err)
+	other := u.run("probe")
+	u.consort(0, "job", "rm", ref.ID, other.ID)
+	if status, _ := u.get(jobPath(other, "")); status != http.StatusNotFound {
+		u.Errorf("the second deleted job: status %d", status)
 	}
 	if status, _ := u.get(jobPath(ref, "")); status != http.StatusNotFound {
 		u.Errorf("after DELETE: %d", status)

@@ -64,6 +64,7 @@ func (h *Handlers) AddRoutes(root fiber.Router) {
 	r := root.Group("/api/v1")
 	r.Get("/version", h.getVersion)
 	r.Get("/jobs", h.listJobs)
+	r.Post("/jobs/delete", h.deleteJobs)
 	r.Get("/jobs/:id", h.getJob)
 	r.Put("/jobs/:id/notify", h.setNotify)
 	r.Get("/jobs/:id/logs/:stream", h.getLog)
@@ -112,6 +113,21 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 		list.Jobs = append(list.Jobs, view)
 	}
 	return c.JSON(list)
+}
+
+func (h *Handlers) deleteJobs(c *fiber.Ctx) error {
+	var r userapi.JobIDs
+	if err := request.JSON(c, maxBody, &r); err != nil {
+		return err
+	}
+	if len(r.Jobs) == 0 || len(r.Jobs) > userapi.MaxDeletedJobs {
+		return httperror.BadRequest(fmt.Sprintf(`"jobs" has %d ids; give 1 to %d`, len(r.Jobs), userapi.MaxDeletedJobs))
+	}
+	deleted, err := h.Jobs.DeleteMany(request.Context(c), request.Principal(c), r.Jobs)
+	if err != nil {
+		return err
+	}
+	return c.JSON(userapi.JobIDs{Jobs: deleted})
 }
 
 // setFilter applies one parameter of the query. It ignores unknown ones.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -150,18 +151,21 @@ func (h *Handlers) postConfirm(c *fiber.Ctx) error {
 		return h.sendConfirm(c, do, ids, nil) // explains what is wrong
 	}
 
-	change := h.Jobs.Abort
-	if do == "delete" {
-		change = h.Jobs.Delete
-	}
 	ctx, user := request.Context(c), request.Principal(c)
+	ids = slices.DeleteFunc(ids, func(id string) bool {
+		_, err := h.changeable(ctx, user, id)
+		return errors.Is(err, errNotChangeable) // the same form was sent twice
+	})
 	var failed, left []string
-	for _, id := range ids {
-		if _, err := h.changeable(ctx, user, id); errors.Is(err, errNotChangeable) {
-			continue // the same form was sent twice
+	if do == "delete" {
+		if _, err := h.Jobs.DeleteMany(ctx, user, ids); err != nil {
+			failed, left = []string{httperror.Classify(err).Message}, ids
 		}
-		if err := change(ctx, user, "", id); err != nil {
-			failed, left = append(failed, id+": "+httperror.Classify(err).Message), append(left, id)
+	} else {
+		for _, id := range ids {
+			if err := h.Jobs.Abort(ctx, user, "", id); err != nil {
+				failed, left = append(failed, id+": "+httperror.Classify(err).Message), append(left, id)
+			}
 		}
 	}
 	if len(failed) > 0 {

@@ -2,8 +2,9 @@
 //
 // Badger trusts its files. A damaged table makes it panic in a goroutine of its own, where the panic cannot be
 // recovered. A damaged block ends an iteration as if no more keys followed. Damage in the middle of a write-ahead log
-// loses the transactions after it. So Check reads every file and compares its checksums first. It accepts what a
-// crash or a power cut leaves behind, and removes it where Badger would fail on it.
+// loses the transactions after it. So Check compares checksums first. It accepts what a crash or a power cut leaves
+// behind, and removes it where Badger would fail on it. Most blocks of the tables are left to CheckBlocks, which can run
+// while the database is open.
 //
 // The package reads only files that Badger writes with consort's options: tables compressed with Snappy, no
 // encryption, and no value large enough for the value log. It does not read records, and it does not repair damage.
@@ -36,40 +37,56 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Check checks the files of the database in dir, which must be closed. A directory without a database is fine: Badger
 // makes a new one. The error is ErrDamaged, ErrLocked, or of the file system.
-func Check(dir string, log *slog.Logger) error {
+//
+// Of each table it reads the index, the last block, and the blocks with keys that begin with one of the tags. It returns
+// the paths of the tables, for CheckBlocks.
+func Check(dir string, tags []byte, log *slog.Logger) (tables []string, err error) {
 	lock, err := lockDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer lock.Close() // Badger takes the lock next
 
 	manifest, err := readManifest(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return checkNoDatabase(dir)
+		return nil, checkNoDatabase(dir)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 
+	for number := range manifest.tables {
+		tables = append(tables, filepath.Join(dir, fmt.Sprintf("%06d.sst", number)))
+	}
 	// Badger numbers the transactions: the version of a key is the number of the transaction that wrote it.
-	lastInTables, err := checkTables(dir, manifest.tables)
+	lastInTables, err := checkTables(tables, tags)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := errors.Join(checkKeyRegistry(dir), checkValueLog(dir)); err != nil {
-		return err
+		return nil, err
 	}
 	last, err := checkWALs(dir, lastInTables, log)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := checkUnlistedTables(dir, manifest.tables, last); err != nil {
-		return err
+		return nil, err
 	}
-	return manifest.cutTornEnd(dir)
+	return tables, manifest.cutTornEnd(dir)
+}
+
+// CheckBlocks checks all blocks of tables. Badger must not merge them meanwhile.
+func CheckBlocks(tables []string) error {
+	for _, path := range tables { // one at a time, to leave cores for requests
+		if _, err := checkTable(path, allBlocks); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // lockDir takes the lock that Badger takes, so that the files do not change while they are checked.

@@ -114,7 +114,7 @@ func (f fileSet) checkWith(t *testing.T, what, file string, data []byte) {
 	}
 	dir := changed.write(t)
 	defer os.RemoveAll(dir)
-	if err := Check(dir, slog.New(slog.DiscardHandler)); err != nil {
+	if err := checkAll(dir); err != nil {
 		if !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: refused with %v, want ErrDamaged", what, err)
 		}
@@ -138,6 +138,14 @@ func (f fileSet) checkWith(t *testing.T, what, file string, data []byte) {
 	if d := cmp.Diff(contentAfter(transactions), readAll(t, db)); d != "" {
 		t.Errorf("%s: opened at transaction %d; wrong content after the missing ones (-want +got):\n%s", what, last, d)
 	}
+}
+
+func checkAll(dir string) error {
+	tables, err := Check(dir, nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	return CheckBlocks(tables)
 }
 
 func testOptions(dir string) badger.Options {
@@ -307,7 +315,7 @@ func TestPowerCut(t *testing.T) {
 
 	files[newestWAL] = torn
 	dir := files.write(t)
-	if err := Check(dir, slog.New(slog.DiscardHandler)); err != nil {
+	if err := checkAll(dir); err != nil {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(filepath.Join(dir, newestWAL))
@@ -347,7 +355,7 @@ func TestMissingWAL(t *testing.T) {
 
 func wantDamaged(t *testing.T, files fileSet, why string) {
 	t.Helper()
-	err := Check(files.write(t), slog.New(slog.DiscardHandler))
+	err := checkAll(files.write(t))
 	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), why) {
 		t.Errorf("got %v, want ErrDamaged because %q", err, why)
 	}
@@ -358,7 +366,7 @@ func FuzzReaders(f *testing.F) {
 	f.Add([]byte("Bdgr"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = readManifest(fileSet{"MANIFEST": data}.write(t))
-		_, _ = readTable(data)
+		_, _ = readTable(data, allBlocks)
 		_, _ = readWAL(data)
 		_, _ = checkBlock(data, nil)
 	})

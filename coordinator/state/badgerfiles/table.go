@@ -3,10 +3,10 @@ package badgerfiles
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,15 +28,24 @@ var (
 	errCompressed = errors.New("a block cannot be decompressed")
 )
 
-// checkTables checks the tables and returns the number of the last transaction in them.
-func checkTables(dir string, tables map[uint64]bool) (last uint64, err error) {
+// blockFilter reports whether a block must be checked. Its keys begin with bytes from low to high.
+type blockFilter func(low, high byte) bool
+
+func allBlocks(_, _ byte) bool { return true }
+
+// checkTables checks the blocks with some tags, and returns the number of the last transaction in the tables.
+func checkTables(tables []string, tags []byte) (last uint64, err error) {
+	hasTag := func(low, high byte) bool {
+		return slices.ContainsFunc(tags, func(tag byte) bool { return low <= tag && tag <= high })
+	}
+
 	const parallel = 4 // enough to keep a disk busy
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	var mu sync.Mutex
-	for number := range tables {
+	for _, path := range tables {
 		group.Go(func() error {
-			lastHere, err := checkTable(filepath.Join(dir, fmt.Sprintf("%06d.sst", number)))
+			lastHere, err := checkTable(path, hasTag)
 			mu.Lock()
 			defer mu.Unlock()
 			last = max(last, lastHere)
@@ -60,7 +69,7 @@ func checkUnlistedTables(dir string, listed map[uint64]bool, last uint64) error 
 		if err == nil && listed[number] {
 			continue
 		}
-		lastHere, err := checkTable(path)
+		lastHere, err := checkTable(path, allBlocks)
 		if err == nil && lastHere > last { // an error: the crash came while the table was written
 			return damaged(path, "the manifest does not list this table, though it has transaction %d and all others end at %d",
 				lastHere, last)
@@ -77,9 +86,9 @@ func checkUnlistedTables(dir string, listed map[uint64]bool, last uint64) error 
 //	u32:length of the index  checksum  u32:its length
 //
 // A checksum is a protobuf Checksum of all that precedes it in the block, or of the index. Offsets are little endian.
-func checkTable(path string) (last uint64, err error) {
+func checkTable(path string, wanted blockFilter) (last uint64, err error) {
 	err = readMapped(path, func(data []byte) error {
-		last, err = readTable(data)
+		last, err = readTable(data, wanted)
 		if err != nil {
 			return damaged(path, "%w", err)
 		}
@@ -91,7 +100,7 @@ func checkTable(path string) (last uint64, err error) {
 	return last, err
 }
 
-func readTable(data []byte) (last uint64, err error) {
+func readTable(data []byte, wanted blockFilter) (last uint64, err error) {
 	rest, sum, err := cutChecksum(data)
 	if err != nil {
 		return 0, err
@@ -108,7 +117,7 @@ func readTable(data []byte) (last uint64, err error) {
 	}
 	index := fb.GetRootAsTableIndex(rawIndex, 0) // the checksum was right, so it is as Badger wrote it
 
-	var offset fb.BlockOffset
+	var offset, next fb.BlockOffset
 	var end uint64
 	var buffer []byte
 	for i := range index.OffsetsLength() {
@@ -117,6 +126,10 @@ func readTable(data []byte) (last uint64, err error) {
 		}
 		start := end
 		end += uint64(offset.Len())
+		isLast := i == index.OffsetsLength()-1 // Badger reads that one when it opens the table
+		if !isLast && index.Offsets(&next, i+1) && !wanted(offset.Key(0), next.Key(0)) {
+			continue
+		}
 		if buffer, err = checkBlock(blocks[start:end], buffer); err != nil {
 			return 0, err
 		}
