@@ -1,51 +1,96 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/valyala/fasthttp"
 
 	"consort/coordinator/command"
 )
 
-// inFlight is the number of concurrent commands that fill a data directory.
-const inFlight = 500
-
 // measureLists measures job lists and the start of a coordinator, with more and more jobs. Half of the jobs have ended.
 func measureLists(ctx context.Context, b *bench) error {
-	dir, err := b.scratch("list")
+	f, err := b.newFolder(ctx, "list")
 	if err != nil {
 		return err
 	}
-	s, err := b.dev(dir) // creates the cluster and publishes definitions
+	for _, n := range choose(b.quick, []int{1_000, 100_000}, []int{1_000, 100_000, 1_000_000}) {
+		if err := f.fill(ctx, n, labelAndOwner); err != nil {
+			return err
+		}
+		if err := measureListsOf(ctx, b, f.dir, n); err != nil {
+			return err
+		}
+	}
+	return measureStartAfterKill(ctx, b, f)
+}
+
+// measureStartAfterKill kills a coordinator while 64 clients create jobs, and starts it again.
+func measureStartAfterKill(ctx context.Context, b *bench, f *folder) error {
+	s, err := b.dev(f.dir)
 	if err != nil {
 		return err
 	}
-	d, err := s.client.Definition(ctx, "probe")
-	if err = errors.Join(err, s.stop()); err != nil {
+	c, d := newCaller(s.address), choose(b.quick, 3*time.Second, 30*time.Second)
+	kill := time.AfterFunc(d, func() { _ = s.cmd.Process.Kill() })
+	_, err = measureLoad(ctx, 64, 2*d, func() error {
+		_, err := c.post(s.url()+"/rest/probe", "text=hello")
+		return err
+	})
+	failedEarly := kill.Stop()
+	_ = s.stop() // reports the kill
+	if failedEarly {
 		return err
 	}
 
-	have := 0
-	for _, n := range choose(b.quick, []int{1_000, 100_000}, []int{1_000, 100_000, 1_000_000}) {
-		begin := time.Now()
-		if err := fill(ctx, filepath.Join(dir, "coordinator"), d.Version, d.Digest, n-have); err != nil {
-			return err
-		}
-		b.table.addFigure(fmt.Sprintf("filling up to %s jobs", count(n)),
-			rate(float64(n-have)*1.5/time.Since(begin).Seconds())+" commands")
-		have = n
-		if err := measureListsOf(ctx, b, dir, n); err != nil {
-			return err
-		}
+	begin := time.Now()
+	if s, err = b.dev(f.dir); err != nil {
+		return err
 	}
+	addWithLimit(&b.table, "start after kill -9 under load, over "+count(f.jobs)+" jobs", time.Since(begin), 10*time.Second, ms)
+	return s.stop()
+}
+
+// measureOneOwner measures the list of an owner who has very many jobs.
+func measureOneOwner(ctx context.Context, b *bench) (err error) {
+	f, err := b.newFolder(ctx, "owner")
+	if err != nil {
+		return err
+	}
+	if err := f.fill(ctx, choose(b.quick, 100_000, 10_000_000), anonymous); err != nil {
+		return err
+	}
+	s, err := f.startCoordinator(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.stop()) }()
+
+	got, err := measureNewest(ctx, s)
+	if err != nil {
+		return err
+	}
+	name := "LAST=100 of " + count(f.jobs) + " jobs of one owner"
+	addWithLimit(&b.table, name+", median", got.quantile(0.5), 2*time.Millisecond, ms)
+	b.table.addFigure(name, got.show())
 	return nil
+}
+
+// measureNewest measures how long an anonymous caller waits for the list of its 100 newest jobs.
+func measureNewest(ctx context.Context, s *server) (times, error) {
+	c, url := newCaller(s.address), s.url()+"/rest/probe?LAST=100"
+	_, list, err := fasthttp.Get(nil, url)
+	if n := bytes.Count(list, []byte("<uws:jobref ")); n != 100 {
+		return nil, errors.Join(fmt.Errorf("the list has %d jobs, want 100", n), err)
+	}
+	got, err := measureLoad(ctx, 1, 2*time.Second, func() error { _, err := c.get(url); return err })
+	return got.times, err
 }
 
 // count formats a number with thousands separators.
@@ -62,26 +107,8 @@ const (
 	owners = 10
 )
 
-// fill creates jobs with an engine, and aborts every second one.
-func fill(ctx context.Context, dir, version, digest string, jobs int) error {
-	e, err := openEngine(ctx, dir)
-	if err != nil {
-		return err
-	}
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(inFlight)
-	for i := range jobs {
-		g.Go(func() error {
-			c := createProbe(version, digest)
-			c.GetCreateJob().Label = fmt.Sprintf("Night %d, field %d", i%nights, i/nights)
-			c.GetCreateJob().Owner = fmt.Sprintf("user%d", i%owners)
-			if err := e.propose(gctx, c); err != nil || i%2 == 0 {
-				return err
-			}
-			return e.propose(gctx, command.New("", &command.AbortJob{Id: c.GetCreateJob().Id}))
-		})
-	}
-	return errors.Join(g.Wait(), e.close())
+func labelAndOwner(i int, c *command.CreateJob) {
+	c.Label, c.Owner = fmt.Sprintf("Night %d, field %d", i%nights, i/nights), fmt.Sprintf("user%d", i%owners)
 }
 
 func measureListsOf(ctx context.Context, b *bench, dir string, jobs int) error {
@@ -91,7 +118,8 @@ func measureListsOf(ctx context.Context, b *bench, dir string, jobs int) error {
 		return err
 	}
 	at := " at " + count(jobs) + " jobs"
-	b.table.addFigure("start"+at, fmt.Sprintf("%s, then %s resident", ms(time.Since(begin)), mib(s.memory())))
+	addWithLimit(&b.table, "start"+at, time.Since(begin), 5*time.Second, ms)
+	b.table.addFigure("memory after the start"+at, mib(s.memory()))
 
 	c, url := newCaller(s.address), s.url()+"/rest/probe"
 	var last, ended, first times

@@ -35,6 +35,8 @@ type section struct {
 var sections = []section{
 	{"requests", "creates and reads of jobs by 1, 16 and 64 clients", measureRequests},
 	{"list", "job lists of many jobs, and starting with them", measureLists},
+	{"owner", "the newest of ten million jobs of one owner", measureOneOwner},
+	{"delete", "deleting 100,000 jobs, and the list afterwards", measureDeletion},
 	{"pages", "size of the first page, and 200 open pages that follow a busy list", measurePages},
 	{"run", "time from RUN to the start of the process, and to COMPLETED", measureRuns},
 	{"sites", "jobs at a site with Slurm, compared with sbatch", measureSites},

@@ -100,6 +100,11 @@ func (p *process) cpu() (own, children time.Duration) {
 	return ticks(11) + ticks(12), ticks(13) + ticks(14)
 }
 
+// waitUntilIdle waits until the program has finished its background work.
+func (p *process) waitUntilIdle(ctx context.Context) error {
+	return waitUntilIdle(ctx, func() time.Duration { own, _ := p.cpu(); return own })
+}
+
 // server is a started "consort dev" or "consort coordinator".
 type server struct {
 	*process

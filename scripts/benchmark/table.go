@@ -82,8 +82,11 @@ func mibs(perSecond float64) string { return fmt.Sprintf("%.0f MiB/s", perSecond
 
 func mib(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
 
-// ms formats a duration in milliseconds, with three digits.
+// ms formats a duration in milliseconds, with three digits, or a long one in seconds.
 func ms(d time.Duration) string {
+	if d >= 999*time.Millisecond {
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	}
 	return strconv.FormatFloat(float64(d)/float64(time.Millisecond), 'g', 3, 64) + " ms"
 }
 
