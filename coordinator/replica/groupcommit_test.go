@@ -3,7 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,87 +13,41 @@ import (
 
 func TestGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g groupCommit
-		first, err := g.join(t.Context())
-		if err != nil {
-			t.Fatal(err)
+		sizes, finish := make(chan int, 100), make(chan struct{})
+		g := groupCommit{send: func(group []*proposal) { sizes <- len(group); <-finish }}
+		for range 100 {
+			g.add(new(proposal))
+			synctest.Wait()
 		}
-		second, err := g.join(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		var mu sync.Mutex
-		var leaves []func()
-		wait := func(ctx context.Context) {
-			go func() {
-				leave, err := g.join(ctx)
-				mu.Lock()
-				defer mu.Unlock()
-				if err == nil {
-					leaves = append(leaves, leave)
-				} else if !errors.Is(err, context.Canceled) {
-					t.Error(err)
-				}
-			}()
-		}
-		impatient, giveUp := context.WithCancel(t.Context())
-		defer giveUp()
-		for range 10 {
-			wait(t.Context())
-			wait(impatient)
-		}
+		close(finish)
 		synctest.Wait()
-		giveUp()
-		synctest.Wait()
-		if len(leaves) != 0 {
-			t.Fatalf("%d commands were sent while two groups were active", len(leaves))
-		}
-		first()
-		synctest.Wait()
-		if len(leaves) != 10 {
-			t.Fatalf("%d of 10 commands were sent together", len(leaves))
-		}
-		wait(t.Context())
-		second()
-		synctest.Wait()
-		if len(leaves) != 11 {
-			t.Fatal("a command waits though only one group is active")
-		}
-		for _, leave := range leaves {
-			leave()
-		}
-		if g.active != 0 || g.next != nil {
-			t.Errorf("left: %d active, waiting %v", g.active, g.next)
+		if got := []int{<-sizes, <-sizes, <-sizes}; !slices.Equal(got, []int{1, minSecondGroup, 99 - minSecondGroup}) || g.active != 0 {
+			t.Errorf("groups of %v commands; %d are still active", got, g.active)
 		}
 	})
 }
 
-// TestGroupCommitWithTimeouts has random commands give up: all others are sent, in at most two groups at a time.
-func TestGroupCommitWithTimeouts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var g groupCommit
-		var wg sync.WaitGroup
-		for range 1000 {
-			wg.Go(func() {
-				time.Sleep(rand.N(time.Second))
-				ctx, cancel := context.WithTimeout(t.Context(), rand.N(100*time.Millisecond))
-				defer cancel()
-				leave, err := g.join(ctx)
-				if err != nil {
-					return
-				}
-				g.mu.Lock()
-				if g.active < 1 || g.active > maxActiveGroups {
-					t.Errorf("%d active groups", g.active)
-				}
-				g.mu.Unlock()
-				time.Sleep(rand.N(20 * time.Millisecond))
-				leave()
-			})
+// TestImpatientCallers lets callers give up at any moment. Only ErrUnknown leaves open whether a command is applied.
+func TestImpatientCallers(t *testing.T) {
+	n := cluster(t, 1)[0]
+	r := n.start(t)
+	propose(t, r, "first")
+	errs := make([]error, 500)
+	var wg sync.WaitGroup
+	for i := range errs {
+		wg.Go(func() {
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Duration(i%50)*100*time.Microsecond, cancel)
+			_, _, errs[i] = r.Propose(ctx, fmt.Append(nil, i))
+		})
+	}
+	wg.Wait()
+	eventually(t, "no command in flight", func() bool { return len(r.inFlight) == 0 })
+
+	commands := n.machine.commands()
+	for i, err := range errs {
+		if applied := slices.Contains(commands, fmt.Sprint(i)); applied != (err == nil) && !errors.Is(err, ErrUnknown) {
+			t.Errorf("command %d: applied: %t, error: %v", i, applied, err)
 		}
-		wg.Wait()
-		if g.active != 0 || g.next != nil {
-			t.Errorf("left: %d active, waiting %v", g.active, g.next)
-		}
-	})
+	}
 }

@@ -170,6 +170,7 @@ func (r *Replica) bootstrapNew(conf *raft.Config, logs raft.LogStore) error {
 
 // startLoops starts the goroutines that run until the node stops.
 func (r *Replica) startLoops(notify <-chan bool) {
+	r.groups.send = r.sendGroup
 	r.sharedReads.run = r.findReadIndex
 	r.otherReads.run = r.readIndexHere
 	r.cfg.Peer.Handle(callPropose, r.handlePropose)

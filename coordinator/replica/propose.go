@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -93,6 +94,9 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 
 // proposeAsLeader appends a command to the log and waits for its result.
 func (r *Replica) proposeAsLeader(ctx context.Context, l *leadership, data []byte) (outcome, error) {
+	if err := ctx.Err(); err != nil {
+		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, err)
+	}
 	select {
 	case r.inFlight <- struct{}{}:
 	case <-ctx.Done():
@@ -100,62 +104,74 @@ func (r *Replica) proposeAsLeader(ctx context.Context, l *leadership, data []byt
 	case <-r.ctx.Done():
 		return outcome{}, ErrStopped
 	}
-	leaveGroup, err := r.groups.join(ctx)
-	if err != nil {
-		<-r.inFlight
-		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, err)
-	}
-	finish := func() { leaveGroup(); <-r.inFlight }
-	future, err := r.appendToLog(ctx, l, data)
-	if err != nil {
-		finish()
-		return outcome{}, err
-	}
+	p := &proposal{data: data, leadership: l, done: make(chan struct{})}
+	r.groups.add(p)
 
-	type answer struct {
-		outcome
-		err error
-	}
-	done := make(chan answer, 1)
-	go func() { // waiting for a future of Raft cannot be interrupted
-		defer finish()
-		if err := classifyRaftError(future.Error()); err != nil {
-			done <- answer{err: err}
-			return
-		}
-		done <- answer{outcome: outcome{future.Response(), future.Index()}}
-	}()
 	select {
-	case a := <-done:
-		if _, no := a.result.(notApplied); no {
-			return outcome{}, fmt.Errorf("%w: the state machine stopped", ErrUnknown)
-		}
-		return a.outcome, a.err
+	case <-p.done:
+		return p.outcome, p.err
 	case <-ctx.Done():
+		if p.take() {
+			return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, ctx.Err())
+		}
 		return outcome{}, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 	case <-r.ctx.Done():
 		return outcome{}, fmt.Errorf("%w: the node stopped", ErrUnknown)
 	}
 }
 
-// appendToLog sets the time of a command and passes it to Raft. Only one command does so at a time, so that the times
+// proposal is a command on its way through the leader.
+type proposal struct {
+	data       []byte
+	leadership *leadership
+	taken      atomic.Bool
+	future     raft.ApplyFuture // nil if the caller gave up first
+
+	done    chan struct{} // closed when outcome and err are set
+	outcome outcome
+	err     error
+}
+
+// take returns true only once: for the group that appends the command to the log, or for the caller who gives up.
+func (p *proposal) take() bool { return !p.taken.Swap(true) }
+
+// sendGroup appends commands to the log, and waits for their results. That cannot be interrupted.
+func (r *Replica) sendGroup(group []*proposal) {
+	r.appendToLog(group)
+	for _, p := range group {
+		if p.future != nil {
+			p.outcome, p.err = outcomeOf(p.future)
+		}
+		<-r.inFlight
+		close(p.done)
+	}
+}
+
+// appendToLog sets the times of commands and passes them to Raft. Only one group does so at a time, so that the times
 // have the order of the log.
-func (r *Replica) appendToLog(ctx context.Context, l *leadership, data []byte) (raft.ApplyFuture, error) {
-	select {
-	case r.appending <- struct{}{}:
-		defer func() { <-r.appending }()
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrOverloaded, ctx.Err())
+func (r *Replica) appendToLog(group []*proposal) {
+	r.appending <- struct{}{}
+	defer func() { <-r.appending }()
+	if r.cfg.Stamp != nil { // all first: Raft begins to write as soon as it has one
+		for _, p := range group {
+			p.data = r.cfg.Stamp(p.data, p.leadership.clock.now())
+		}
 	}
-	deadline, ok := ctx.Deadline()
-	left := time.Until(deadline)
-	if !ok || left <= 0 { // for Raft, 0 means no limit
-		return nil, ErrOverloaded
+	for _, p := range group {
+		if p.take() {
+			p.future = r.raft.ApplyLog(raft.Log{Data: p.data}, 0) // callers have their own time limits
+		}
 	}
-	if r.cfg.Stamp != nil {
-		data = r.cfg.Stamp(data, l.clock.now())
+}
+
+func outcomeOf(future raft.ApplyFuture) (outcome, error) {
+	if err := classifyRaftError(future.Error()); err != nil {
+		return outcome{}, err
 	}
-	return r.raft.ApplyLog(raft.Log{Data: data}, left), nil
+	if _, no := future.Response().(notApplied); no {
+		return outcome{}, fmt.Errorf("%w: the state machine stopped", ErrUnknown)
+	}
+	return outcome{future.Response(), future.Index()}, nil
 }
 
 // classifyRaftError maps an error of Raft to one of this package.
@@ -165,8 +181,6 @@ func classifyRaftError(err error) error {
 		return nil
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
-	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return fmt.Errorf("%w: %w", ErrOverloaded, err)
 	default: // leadership lost, stopped, or log not written: other nodes may have the entry
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
