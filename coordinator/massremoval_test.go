@@ -53,6 +53,7 @@ func newManyJobs(t *testing.T) *manyJobs {
 	m := &manyJobs{ids: make([]string, 1000)}
 	if *soak {
 		m.ids = make([]string, 100_000)
+		coordinator.SetThreads()
 	}
 	m.World = coordtest.NewWorld(t, func(c *coordinator.Config) {
 		c.WallClock = func() time.Time { return time.Now().Add(time.Duration(m.clockAhead.Load())) }

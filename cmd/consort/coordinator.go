@@ -69,6 +69,7 @@ func runCoordinator(ctx context.Context, path, level, format string, out, messag
 		cfg.Definitions = append(cfg.Definitions, definitions.Folder{Name: d, FS: os.DirFS(d)})
 	}
 
+	coordinator.SetThreads()
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)

@@ -77,6 +77,7 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	if err != nil {
 		return err
 	}
+	coordinator.SetThreads()
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)

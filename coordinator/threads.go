@@ -1,0 +1,19 @@
+package coordinator
+
+import (
+	"os"
+	"runtime"
+)
+
+// minThreads is how many threads run Go code at least, also on a machine with fewer cores.
+const minThreads = 6
+
+// SetThreads prepares the process for a coordinator, unless the environment has GOMAXPROCS.
+//
+// Badger writes and merges tables in several goroutines, and Go lets each run for 10 ms before the next one. With two
+// threads, a request waits that long at each of its steps. The kernel prefers threads that have just woken up.
+func SetThreads() {
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minThreads {
+		runtime.GOMAXPROCS(minThreads)
+	}
+}
