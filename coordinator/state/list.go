@@ -250,10 +250,14 @@ func (l *mergedList) searchesID(id string) bool {
 }
 
 func (l *mergedList) close() {
+	l.closeSources()
+	l.release()
+}
+
+func (l *mergedList) closeSources() {
 	for _, s := range l.sources {
 		s.close()
 	}
-	l.release()
 }
 
 // newest returns the source with the newest job, and this job; nil at the end.

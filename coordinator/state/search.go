@@ -13,7 +13,8 @@ import (
 // Limits of the work for one search.
 const (
 	minIDSearch     = 8     // characters of a job id or SHA-256
-	maxSearchedKeys = 5_000 // read for one word, to find all its jobs
+	maxSearchedKeys = 2_000 // read for one word, to find all its jobs
+	sampledJobs     = 200   // keys read for one word, to see how rare it is
 	maxSearchedIDs  = 200   // jobs read whose id begins with a word
 	maxMergedWords  = 16    // words of jobs that begin with the same letters, each with its own iterator
 	maxIndexedWords = 3     // words of the search that are looked up, the longest first
@@ -101,18 +102,36 @@ func (s *foundSource) close()   {}
 // openSearch returns sources that contain every job of the query that has the words, and perhaps others. It returns
 // none if very many jobs have them; then they are found soon in the list of all jobs.
 //
-//   - If few jobs have one of the words, their keys are read and sorted.
-//   - If many jobs have a word, but few different words begin like it, the lists of these words are merged. The lists
-//     of codes with such a name are added.
+//   - If few different words begin like a searched one, their lists are merged, with those of codes with such a name.
+//     Of several searched words, the rarest is used.
+//   - If many different words begin like it, but few jobs have them, their keys are read and sorted.
 func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]jobSource, error) {
 	r := &wordReader{txn: txn, query: q, prefix: prefixWords(q), codes: codesOf(txn, q),
 		it: txn.Scan(prefixWords(q))}
 	defer r.it.Close()
+
+	var rarest []key
+	var rarestUs int64
+	var others []*searchWord
 	for i := range search {
-		if slices.ContainsFunc(r.codes, search[i].matchesCode) {
+		prefixes, few := r.wordsLike(&search[i])
+		if !few {
+			others = append(others, &search[i])
+			continue
+		}
+		switch us := r.sampleEnd(prefixes, from); {
+		case us == 0:
+			return append(r.openLists(prefixes, from), new(foundSource)), nil // not none, even without lists
+		case rarest == nil || us < rarestUs:
+			rarest, rarestUs = prefixes, us
+		}
+	}
+
+	for _, word := range others {
+		if slices.ContainsFunc(r.codes, word.matchesCode) {
 			continue // many jobs
 		}
-		found, complete, err := r.find(&search[i])
+		found, complete, err := r.find(word)
 		if err != nil {
 			return nil, err
 		}
@@ -123,17 +142,29 @@ func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]
 			return []jobSource{&source}, nil
 		}
 	}
+	return r.openLists(rarest, from), nil
+}
 
-	for i := range search {
-		if prefixes, few := r.wordsLike(&search[i]); few {
-			var sources []jobSource
-			for _, prefix := range prefixes {
-				sources = append(sources, openKeySource(txn, prefix, from, q.AfterUs))
-			}
-			return sources, nil
-		}
+func (r *wordReader) openLists(prefixes []key, from int64) (sources []jobSource) {
+	for _, prefix := range prefixes {
+		sources = append(sources, openKeySource(r.txn, prefix, from, r.query.AfterUs))
 	}
-	return nil, nil
+	return sources
+}
+
+// sampleEnd returns when the last of the first sampledJobs jobs of some lists was created: the earlier, the rarer are
+// their words. It returns 0 if they have fewer jobs.
+func (r *wordReader) sampleEnd(prefixes []key, from int64) (createdUs int64) {
+	l := mergedList{sources: r.openLists(prefixes, from)}
+	defer l.closeSources()
+	for range sampledJobs {
+		var source jobSource
+		if source, createdUs, _ = l.newest(); source == nil {
+			return 0
+		}
+		source.advance()
+	}
+	return createdUs
 }
 
 // wordReader reads the index of words.

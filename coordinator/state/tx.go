@@ -220,6 +220,9 @@ func (t *tx) saveJob(before, after *Job) {
 
 // keysWithout returns the keys that are not in others.
 func keysWithout(keys, others []key) []key {
+	if len(keys) == 0 || len(others) == 0 {
+		return keys
+	}
 	isOther := make(map[string]bool, len(others))
 	for _, k := range others {
 		isOther[string(k)] = true

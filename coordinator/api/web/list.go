@@ -84,6 +84,7 @@ type listPage struct {
 	CanBeShared          bool // anonymous users cannot get shares
 	Tabs                 []tab
 	Rows                 []row
+	RowsHTML             []template.HTML // Rows as the template "row" has made them, which takes most of the time of a page
 	Empty                emptyList
 	Older, Newest        string // addresses; "" if there is no such page
 	ConfirmURL, CodesURL string
@@ -129,6 +130,9 @@ func (h *Handlers) getJobs(c *fiber.Ctx) error {
 	parts, err := l.parts(p)
 	if err != nil {
 		return err
+	}
+	for _, row := range parts[0].Items {
+		p.RowsHTML = append(p.RowsHTML, template.HTML(row.HTML))
 	}
 	return h.pages.Send(c, "jobs", page.Page{
 		Title: "Jobs", Section: "jobs", Content: p,
