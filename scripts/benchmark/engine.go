@@ -8,8 +8,10 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"runtime"
 	"time"
 
+	"consort/coordinator"
 	"consort/coordinator/command"
 	"consort/coordinator/peer"
 	"consort/coordinator/pki"
@@ -43,6 +45,7 @@ func (m machineOf) Restore(r io.Reader) error { return m.Store.Restore(r) }
 
 // openEngine opens or creates the data directory of a coordinator that is not running.
 func openEngine(ctx context.Context, dir string) (e *engine, err error) {
+	coordinator.SetThreads()
 	e = &engine{}
 	defer func() {
 		if err != nil {
@@ -105,6 +108,7 @@ func (e *engine) waitLeader(ctx context.Context) error {
 }
 
 func (e *engine) close() error {
+	defer runtime.SetDefaultGOMAXPROCS()
 	var errs []error
 	if e.replica != nil {
 		errs = append(errs, e.replica.Shutdown(context.Background()))

@@ -121,6 +121,9 @@ func measureListsOf(ctx context.Context, b *bench, dir string, jobs int) error {
 	addWithLimit(&b.table, "start"+at, time.Since(begin), 5*time.Second, ms)
 	b.table.addFigure("memory after the start"+at, mib(s.memory()))
 
+	if err := s.waitUntilIdle(ctx); err != nil {
+		return errors.Join(err, s.stop())
+	}
 	c, url := newCaller(s.address), s.url()+"/rest/probe"
 	var last, ended, first times
 	for range 200 {

@@ -55,6 +55,10 @@ func main() {
 }
 
 func run() error {
+	if len(os.Args) == 3 && os.Args[1] == plainCommand {
+		return servePlain([]byte(os.Args[2]))
+	}
+
 	b := &bench{}
 	var root string
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)

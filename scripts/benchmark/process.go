@@ -29,11 +29,16 @@ type process struct {
 
 // start starts a program of Consort. If firstLine is not nil, start waits for the first line of its output.
 func (b *bench) start(dir string, firstLine *string, program string, args ...string) (*process, error) {
+	return startProcess(dir, firstLine, filepath.Join(b.bin, program), args...)
+}
+
+func startProcess(dir string, firstLine *string, path string, args ...string) (*process, error) {
+	program := filepath.Base(path)
 	log, err := os.OpenFile(filepath.Join(dir, program+".log"), os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	p := &process{cmd: exec.Command(filepath.Join(b.bin, program), args...), errors: log, waited: make(chan struct{})}
+	p := &process{cmd: exec.Command(path, args...), errors: log, waited: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Stderr = dir, log
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {

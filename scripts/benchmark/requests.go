@@ -3,17 +3,14 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/gofiber/fiber/v2"
 	"github.com/valyala/fasthttp"
 )
 
-// measureRequests measures how fast jobs are created and read. Each result is measured right after its ceiling, because
-// the speed of a shared machine changes.
+// measureRequests measures how fast jobs are created and read.
 func measureRequests(ctx context.Context, b *bench) error {
 	d := choose(b.quick, time.Second, 4*time.Second)
 	dir, err := b.scratch("requests")
@@ -44,6 +41,30 @@ var loads = []struct {
 	create, read float64 // target ratios; 0: none
 }{{1, "1 client", 0, 0}, {16, "16 clients", 0, 0}, {64, "64 clients", 0.6, 0.4}}
 
+// measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine changes.
+// Each turn begins when the background work of the one before it is done.
+func measureInTurns(
+	ctx context.Context, clients int, d time.Duration, s *server, ceilingOp, op func() error,
+) (ceiling, got loadResult, err error) {
+	const turns = 4
+	usedCPU := func() time.Duration {
+		server, _ := s.cpu()
+		return ownCPU() + server
+	}
+	measure := func(sum *loadResult, op func() error) error {
+		if err := waitUntilIdle(ctx, usedCPU); err != nil {
+			return err
+		}
+		turn, err := measureLoad(ctx, clients, d/2, op)
+		sum.perSecond, sum.times = sum.perSecond+turn.perSecond/turns, append(sum.times, turn.times...)
+		return err
+	}
+	for i := 0; i < turns && err == nil; i++ {
+		err = errors.Join(measure(&ceiling, ceilingOp), measure(&got, op))
+	}
+	return ceiling, got, err
+}
+
 func measureCreates(ctx context.Context, b *bench, s *server, d time.Duration) error {
 	dir, err := b.scratch("engine")
 	if err != nil {
@@ -56,24 +77,15 @@ func measureCreates(ctx context.Context, b *bench, s *server, d time.Duration) e
 	digest := strings.Repeat("ab", 32)
 	err = e.publish(ctx, "probe", "1.0.0", digest)
 	url, c := s.url()+"/rest/probe", newCaller(s.address)
-	both := func() time.Duration {
-		server, _ := s.cpu()
-		return ownCPU() + server
-	}
 
 	for _, load := range loads {
-		if err = errors.Join(err, waitUntilIdle(ctx, both)); err != nil {
+		if err != nil {
 			break
 		}
 		var ceiling, got loadResult
-		ceiling, err = measureLoad(ctx, load.clients, d, func() error { return e.propose(ctx, createProbe("1.0.0", digest)) })
-		if err = errors.Join(err, waitUntilIdle(ctx, both)); err != nil {
-			break
-		}
-		got, err = measureLoad(ctx, load.clients, d, func() error {
-			_, err := c.post(url, "text=hello")
-			return err
-		})
+		ceiling, got, err = measureInTurns(ctx, load.clients, d, s,
+			func() error { return e.propose(ctx, createProbe("1.0.0", digest)) },
+			func() error { _, err := c.post(url, "text=hello"); return err })
 		if err == nil {
 			b.table.addWithCeiling("create, "+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
 				load.create)
@@ -92,32 +104,24 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 	if err != nil {
 		return err
 	}
-	plain, stop, err := serveBytes(body)
+	plain, err := b.startPlain(body)
 	if err != nil {
 		return err
 	}
-	defer stop()
+	defer plain.stop()
 
-	fast := newCaller(plain)
+	fast, plainJob := newCaller(plain.address), plain.url()+"/rest/probe/job"
 	for _, load := range loads {
-		ceiling, err := measureLoad(ctx, load.clients, d, func() error {
-			_, err := fast.get("http://" + plain + "/rest/probe/job")
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		got, err := measureLoad(ctx, load.clients, d, func() error {
-			_, err := c.get(job)
-			return err
-		})
+		ceiling, got, err := measureInTurns(ctx, load.clients, d, s,
+			func() error { _, err := fast.get(plainJob); return err },
+			func() error { _, err := c.get(job); return err })
 		if err != nil {
 			return err
 		}
 		b.table.addWithCeiling("read a job, "+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
 			load.read)
 	}
-	return measureReadsDuringCreates(ctx, b, s, d, job, plain)
+	return measureReadsDuringCreates(ctx, b, s, d, job, plain.address)
 }
 
 // measureReadsDuringCreates measures how long a client waits for a job while 64 others create jobs. Another client
@@ -142,23 +146,4 @@ func measureReadsDuringCreates(ctx context.Context, b *bench, s *server, d time.
 	b.table.add(row{figure: "read a job while 64 clients create jobs", value: got.times.show(),
 		ceiling: ceiling.times.show()})
 	return errors.Join(errs[:]...)
-}
-
-// serveBytes starts a Fiber server that answers every request with the same body.
-func serveBytes(body []byte) (address string, stop func(), err error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", nil, err
-	}
-	app := fiber.New(fiber.Config{DisableStartupMessage: true})
-	app.Get("/rest/:name/:id", func(c *fiber.Ctx) error {
-		c.Set(fiber.HeaderContentType, "text/xml; charset=utf-8")
-		return c.Send(body)
-	})
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = app.Listener(l)
-	}()
-	return l.Addr().String(), func() { _ = app.Shutdown(); <-done }, nil
 }
