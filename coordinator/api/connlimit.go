@@ -90,6 +90,7 @@ func markIdle(conn net.Conn, state fasthttp.ConnState) {
 	if !ok || state != fasthttp.StateIdle {
 		return
 	}
+	c.drain.Store(false) // a connection stays open only after a whole request, so a stop has nothing to wait for
 	c.listener.mu.Lock()
 	defer c.listener.mu.Unlock()
 	if _, open := c.listener.conns[c]; open && c.idleElement == nil {

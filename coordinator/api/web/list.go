@@ -84,7 +84,7 @@ type listPage struct {
 	CanBeShared          bool // anonymous users cannot get shares
 	Tabs                 []tab
 	Rows                 []row
-	RowsHTML             []template.HTML // Rows as the template "row" has made them, which takes most of the time of a page
+	RowsHTML             []template.HTML // Rows, already rendered; rendering them again would be slow
 	Empty                emptyList
 	Older, Newest        string // addresses; "" if there is no such page
 	ConfirmURL, CodesURL string
