@@ -24,7 +24,8 @@ func checksum(entry *raft.Log) uint32 {
 	return crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, entry.Data)
 }
 
-// withChecksums returns the entries as they are stored. They are copies, because Raft also sends its own to other nodes.
+// withChecksums returns the entries as they are stored. They are copies, because Raft also sends its own to other
+// nodes.
 func withChecksums(entries []*raft.Log) []*raft.Log {
 	stored := make([]*raft.Log, len(entries))
 	for i, entry := range entries {

@@ -26,15 +26,13 @@ func (r *Replica) Erase(ctx context.Context) error {
 		return ctx.Err()
 	}
 
-	r.setTrailingLogs(0)
-	defer r.setTrailingLogs(r.cfg.TrailingLogs)
 	for first := last; first != 0 && first <= last; {
 		select {
 		case <-time.After(erasePause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		err := r.Snapshot(ctx)
+		err := r.takeReference(ctx, 0)
 		if err != nil {
 			return err
 		}
@@ -43,15 +41,6 @@ func (r *Replica) Erase(ctx context.Context) error {
 		}
 	}
 	return r.removeOldSnapshots()
-}
-
-// setTrailingLogs sets how many entries before a snapshot stay in the log.
-func (r *Replica) setTrailingLogs(entries uint64) {
-	conf := r.raft.ReloadableConfig()
-	conf.TrailingLogs = entries
-	if err := r.raft.ReloadConfig(conf); err != nil { // only if Raft does not accept the value
-		r.cfg.Logger.Error("change how many entries before a snapshot stay in the log", "error", err)
-	}
 }
 
 // removeOldSnapshots removes all snapshots except the newest, where the log begins.

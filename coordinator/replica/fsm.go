@@ -97,7 +97,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
 	if !f.wantsCopy.Load() {
-		return reference{}, nil
+		return referenceSnapshot{}, nil
 	}
 	s, err := f.machine.Snapshot()
 	if err != nil {

@@ -21,7 +21,8 @@ func TestGroupCommit(t *testing.T) {
 		}
 		close(finish)
 		synctest.Wait()
-		if got := []int{<-sizes, <-sizes, <-sizes}; !slices.Equal(got, []int{1, minSecondGroup, 99 - minSecondGroup}) || g.active != 0 {
+		got := []int{<-sizes, <-sizes, <-sizes}
+		if !slices.Equal(got, []int{1, minSecondGroup, 99 - minSecondGroup}) || g.active != 0 {
 			t.Errorf("groups of %v commands; %d are still active", got, g.active)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // hcLog writes the messages of Raft and its log to slog.
@@ -24,8 +25,8 @@ func newHCLog(to *slog.Logger) hclog.Logger { return &hcLog{to: to} }
 
 func (l *hcLog) Log(level hclog.Level, msg string, args ...any) {
 	to := toSlog(level)
-	if slices.ContainsFunc(args, isClosed) {
-		to = slog.LevelDebug // this process closed the connection, because it stops
+	if slices.ContainsFunc(args, isExpected) {
+		to = slog.LevelDebug
 	}
 	if !l.to.Enabled(context.Background(), to) {
 		return
@@ -40,10 +41,11 @@ func (l *hcLog) Log(level hclog.Level, msg string, args ...any) {
 	l.to.Log(context.Background(), to, msg, attrs...)
 }
 
-// isClosed reports whether a is the error of a connection that this process has closed.
-func isClosed(a any) bool {
+// isExpected reports whether a is an error of normal operation: this process has closed a connection because it stops,
+// or a snapshot was due right after the start.
+func isExpected(a any) bool {
 	err, ok := a.(error)
-	return ok && errors.Is(err, net.ErrClosed)
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrNothingNewToSnapshot))
 }
 
 // toSlog maps Raft's messages about normal operation to debug: the replica logs changes of the leader itself.

@@ -1,10 +1,20 @@
 package replica
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"consort/shared/atomicfile"
 )
+
+// damagedFile has the damage that checkOldEntries has found. It prevents further starts, each of which would accept a
+// few commands and then stop.
+const damagedFile = "DAMAGED"
 
 // history describes the log and the newest snapshot at a start.
 type history struct {
@@ -32,6 +42,10 @@ func (r *Replica) readHistory() (h history, err error) {
 // checkHistory checks that log, snapshots and state match. Raft would not notice a missing log: it would give new
 // commands indexes from 1 on, and the state would skip them as already applied.
 func (r *Replica) checkHistory(h history) error {
+	if found, err := os.ReadFile(filepath.Join(r.cfg.Dir, damagedFile)); err == nil {
+		return fmt.Errorf("an earlier start found: %s", bytes.TrimSpace(found))
+	}
+
 	applied, snapshot := r.applied.load(), h.snapshot.Index
 	switch {
 	case applied > max(snapshot, h.last):
@@ -87,7 +101,7 @@ func (r *Replica) checkOldEntries(h history) {
 			continue
 		}
 		if first, _ := r.wal.FirstIndex(); first != 0 && first <= index { // otherwise it was removed meanwhile
-			r.fail(err)
+			r.fail(errors.Join(err, atomicfile.Write(filepath.Join(r.cfg.Dir, damagedFile), fmt.Appendln(nil, err), 0o600)))
 			return
 		}
 	}

@@ -152,7 +152,7 @@ func (r *Replica) sendGroup(group []*proposal) {
 func (r *Replica) appendToLog(group []*proposal) {
 	r.appending <- struct{}{}
 	defer func() { <-r.appending }()
-	if r.cfg.Stamp != nil { // all first: Raft begins to write as soon as it has one
+	if r.cfg.Stamp != nil { // all before the first is sent, so that Raft writes them together
 		for _, p := range group {
 			p.data = r.cfg.Stamp(p.data, p.leadership.clock.now())
 		}

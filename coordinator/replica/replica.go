@@ -169,9 +169,10 @@ type Replica struct {
 	metrics        *metrics
 
 	fsm           *fsm
-	applied       reachedIndex               // of the last command or configuration in the state
-	logSize       logGrowth                  // since the last snapshot
-	snapshotting  chan struct{}              // a lock: held while a snapshot is taken or sent
+	applied       reachedIndex  // of the last command or configuration in the state
+	logSize       logGrowth     // since the last snapshot
+	snapshotting  chan struct{} // a lock: held while a snapshot is taken
+	sending       sending
 	leadership    atomic.Pointer[leadership] // nil unless this node leads and its LeaderStarted was applied
 	leaderChanged broadcast                  // another leader, or another value of leadership
 

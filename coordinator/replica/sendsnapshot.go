@@ -3,9 +3,41 @@ package replica
 import (
 	"fmt"
 	"io"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// A follower needs all entries that are written while it receives and restores a copy. So the log keeps catchUpEntries
+// during that, and for catchUpTime afterwards. Otherwise the follower would need the next copy at once.
+const (
+	catchUpEntries = 5_000_000
+	catchUpTime    = 10 * time.Minute
+)
+
+// sending records when snapshots are sent.
+type sending struct {
+	active  atomic.Int64
+	lastEnd atomic.Pointer[time.Time]
+}
+
+func (s *sending) begin() (end func()) {
+	s.active.Add(1)
+	return func() {
+		s.lastEnd.Store(new(time.Now()))
+		s.active.Add(-1)
+	}
+}
+
+// trailingLogs returns how many entries must stay in the log now.
+func (r *Replica) trailingLogs() uint64 {
+	active, end := r.sending.active.Load(), r.sending.lastEnd.Load()
+	if active > 0 || end != nil && time.Since(*end) < catchUpTime {
+		return max(catchUpEntries, r.cfg.TrailingLogs)
+	}
+	return r.cfg.TrailingLogs
+}
 
 // stateCopy is a snapshot with the whole state, for a follower that needs entries which the log no longer has.
 type stateCopy struct{ Snapshot }
@@ -43,8 +75,7 @@ type snapshotSender struct {
 	replica *Replica
 }
 
-// InstallSnapshot sends a snapshot to a follower. No other snapshot is taken meanwhile, so the log keeps the entries
-// that follow it.
+// InstallSnapshot sends a snapshot to a follower.
 func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
 	// Raft tries every few seconds while a follower is off. That must not copy the state each time.
@@ -54,12 +85,7 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAdd
 	}
 	conn.Close()
 
-	unlock, err := s.replica.lockSnapshots(s.replica.ctx)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-
+	defer s.replica.sending.begin()()
 	if meta := data.(openSnapshot).meta; isReference(meta) {
 		copied, err := s.replica.copyState()
 		if err != nil {
@@ -68,13 +94,21 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAdd
 		defer copied.Close()
 		data, *meta = copied, *copied.meta // Raft then continues with the entry after meta.Index
 		request.LastLogIndex, request.LastLogTerm, request.Size = meta.Index, meta.Term, meta.Size
-		request.Configuration, request.ConfigurationIndex = raft.EncodeConfiguration(meta.Configuration), meta.ConfigurationIndex
+		request.Configuration = raft.EncodeConfiguration(meta.Configuration)
+		request.ConfigurationIndex = meta.ConfigurationIndex
 	}
 	return s.NetworkTransport.InstallSnapshot(id, address, request, response, data)
 }
 
-// copyState takes a snapshot with the whole state, and opens it. The caller has locked the snapshots.
+// copyState takes a snapshot with the whole state, and opens it.
 func (r *Replica) copyState() (openSnapshot, error) {
+	unlock, err := r.lockSnapshots(r.ctx)
+	if err != nil {
+		return openSnapshot{}, err
+	}
+	defer unlock()
+
+	r.setTrailingLogs(r.trailingLogs())
 	r.fsm.wantsCopy.Store(true)
 	defer r.fsm.wantsCopy.Store(false)
 	future := r.raft.Snapshot()

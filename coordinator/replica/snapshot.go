@@ -17,12 +17,12 @@ const (
 	snapshotRetryPause = time.Minute
 )
 
-// reference is a snapshot without data. It only records that the state on disk contains all entries up to its index,
-// so that Raft can remove them from the log.
-type reference struct{}
+// referenceSnapshot is a snapshot without data. It only records that the state on disk contains all entries up to its
+// index, so that Raft can remove them from the log.
+type referenceSnapshot struct{}
 
-func (reference) Persist(raft.SnapshotSink) error { return nil }
-func (reference) Release()                        {}
+func (referenceSnapshot) Persist(raft.SnapshotSink) error { return nil }
+func (referenceSnapshot) Release()                        {}
 
 func isReference(snapshot *raft.SnapshotMeta) bool { return snapshot.Size == 0 }
 
@@ -74,13 +74,16 @@ func (r *Replica) snapshotLoop() {
 }
 
 // Snapshot takes a snapshot that refers to this node's state, and removes old entries from its log.
-func (r *Replica) Snapshot(ctx context.Context) error {
+func (r *Replica) Snapshot(ctx context.Context) error { return r.takeReference(ctx, r.trailingLogs()) }
+
+func (r *Replica) takeReference(ctx context.Context, trailingLogs uint64) error {
 	unlock, err := r.lockSnapshots(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 
+	r.setTrailingLogs(trailingLogs)
 	covered := r.logSize.bytes.Load()
 	err = await(ctx, func() error { return r.raft.Snapshot().Error() })
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -94,12 +97,21 @@ func (r *Replica) Snapshot(ctx context.Context) error {
 	return nil
 }
 
-// lockSnapshots waits until no snapshot is taken or sent.
+// lockSnapshots waits until no snapshot is taken.
 func (r *Replica) lockSnapshots(ctx context.Context) (unlock func(), err error) {
 	select {
 	case r.snapshotting <- struct{}{}:
 		return func() { <-r.snapshotting }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
+	}
+}
+
+// setTrailingLogs sets how many entries before a snapshot stay in the log.
+func (r *Replica) setTrailingLogs(entries uint64) {
+	conf := r.raft.ReloadableConfig()
+	conf.TrailingLogs = entries
+	if err := r.raft.ReloadConfig(conf); err != nil { // only if Raft does not accept the value
+		r.cfg.Logger.Error("change how many entries before a snapshot stay in the log", "error", err)
 	}
 }

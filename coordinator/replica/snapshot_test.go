@@ -2,12 +2,15 @@ package replica
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,15 +94,63 @@ func TestReferenceToConfiguration(t *testing.T) {
 	leader := startAll(t, nodes)
 	follower := others(nodes, leader)[0]
 	for range 3 {
-		added := leader.replica.raft.AddVoter(raft.ServerID(follower.id), raft.ServerAddress(follower.listen), 0, 0)
-		if err := errors.Join(added.Error(), follower.replica.WaitRead(t.Context())); err != nil {
-			t.Fatal(err)
-		}
+		eventually(t, "a new configuration", func() bool { // the leader can change on a busy machine
+			added := leaderOf(t, nodes).replica.raft.AddVoter(raft.ServerID(follower.id),
+				raft.ServerAddress(follower.listen), 0, 0)
+			return added.Error() == nil && follower.replica.WaitRead(t.Context()) == nil
+		})
 	}
 	snapshot(t, follower.replica)
 	follower.stop(t)
-	if err := follower.start(t).WaitRead(t.Context()); err != nil {
-		t.Error(err)
+	follower.start(t)
+	eventually(t, "a read", func() bool { return follower.replica.WaitRead(t.Context()) == nil })
+}
+
+// slowMachine calls wait before it restores a snapshot.
+type slowMachine struct {
+	*machine
+	wait func()
+}
+
+func (m slowMachine) Restore(r io.Reader) error {
+	m.wait()
+	return m.machine.Restore(r)
+}
+
+// TestSlowRestore: while a new node restores a copy, the leader takes snapshots but keeps the entries after the copy.
+// If the node then loses its state, its next start restores the same copy.
+func TestSlowRestore(t *testing.T) {
+	nodes := cluster(t, 2)
+	first, added := nodes[0], nodes[1]
+	first.tune = func(c *Config) { shortLog(c); c.Bootstrap = c.Bootstrap[:1] }
+	leader := first.start(t)
+	proposeMany(t, leader, "before")
+	snapshot(t, leader)
+
+	var began atomic.Bool
+	slow, finish := context.WithCancel(t.Context())
+	defer finish()
+	added.tune = func(c *Config) {
+		c.Bootstrap, c.Machine = nil, slowMachine{added.machine, func() { began.Store(true); <-slow.Done() }}
+	}
+	added.start(t)
+	err := leader.raft.AddNonvoter(raft.ServerID(added.id), raft.ServerAddress(added.listen), 0, 0).Error()
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the restore begins", began.Load)
+	proposeMany(t, leader, "meanwhile")
+	snapshot(t, leader)
+	finish()
+
+	isEqual := func() bool { return slices.Equal(added.machine.commands(), first.machine.commands()) }
+	eventually(t, "the same state", isEqual)
+	added.stop(t)
+	added.machine.state = machineState{}
+	added.start(t)
+	eventually(t, "the same state again", isEqual)
+	if first.stop(t); first.machine.copies != 1 {
+		t.Errorf("%d copies", first.machine.copies)
 	}
 }
 
@@ -140,6 +191,13 @@ func TestDamagedEntry(t *testing.T) {
 		}
 		if !errors.Is(err, errChecksum) || !strings.Contains(err.Error(), n.dir) {
 			t.Errorf("%s: got %v, want a wrong checksum and the folder", text, err)
+		}
+
+		n.kill(t)
+		n.listen = "127.0.0.1:0"
+		n.openPort(t)
+		if n.replica, err = Open(n.config(t)); err == nil || !strings.Contains(err.Error(), errChecksum.Error()) {
+			t.Errorf("%s: the next start returned %v", text, err)
 		}
 	}
 }
