@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -112,8 +113,9 @@ func (v *View) WaitingNotices(notify string) ([]WaitingNotices, error) {
 				return false, err
 			}
 			ofOwner := prefixNotices(notify).text(string(owner))
+			firstUs := int64(keyU64(item.Key()[len(ofOwner):]))
 			found = append(found, WaitingNotices{
-				Owner: string(owner), FirstUs: int64(keyU64(item.Key()[len(ofOwner):])), LastUs: v.lastNotice(ofOwner),
+				Owner: string(owner), FirstUs: firstUs, LastUs: v.lastNotice(ofOwner, firstUs),
 			})
 			next = ofOwner.u64(math.MaxUint64).u64(math.MaxUint64) // after all of them
 			return false, nil
@@ -134,17 +136,20 @@ func (v *View) WaitingNotices(notify string) ([]WaitingNotices, error) {
 	return found, nil
 }
 
-// lastNotice returns the time of the last notice with a prefix, which exists.
-func (v *View) lastNotice(prefix key) int64 {
-	// With AllVersions, Badger does not read ahead over the deleted notices before the last one.
-	it := v.txn.NewIterator(badger.IteratorOptions{Prefix: prefix, Reverse: true, AllVersions: true})
+// lastNotice returns the time of the last notice with a prefix, from that of the first one. It is a binary search,
+// because only scans in ascending order jump over deleted keys.
+func (v *View) lastNotice(prefix key, firstUs int64) int64 {
+	it := v.txn.Scan(prefix)
 	defer it.Close()
-	for it.Seek(append(prefix[:len(prefix):len(prefix)], 0xff)); it.Valid(); it.Next() {
-		if _, err := v.txn.Get(it.Item().Key()); err == nil {
-			return int64(keyU64(it.Item().Key()[len(prefix):]))
+	found, latest := firstUs, v.LastTimeUs()
+	for try := found + 1; found < latest; try = found + (latest-found+1)/2 { // mostly there is only one
+		if it.Seek(slices.Clone(prefix).u64(uint64(try))); it.Valid() {
+			found = int64(keyU64(it.Item().Key()[len(prefix):]))
+		} else {
+			latest = try - 1
 		}
 	}
-	return 0
+	return found
 }
 
 // Notices returns up to limit notices of an owner that are in the queue, the oldest first.

@@ -13,13 +13,17 @@ import (
 )
 
 // neededAtStart are the tags whose blocks are checked before a database is opened. Badger treats a damaged block as
-// missing keys. Without these, sites would be asked to drop running jobs, or a revoked token would be valid again.
+// missing keys. Without these, jobs would be missing in memory, or a revoked token would be valid again.
 var neededAtStart = []byte{tagMeta, tagRaft, tagActive, tagEnded, tagUser, tagGroup, tagToken, tagTokenHash, tagAccess,
 	tagOpenID, tagSite, tagSiteKey, tagSiteToken, tagDefinition, tagAlias, tagClosed}
 
 // damagedFile, in the directory of a database, has the damage that a check found. It prevents further starts: Badger
 // may have merged the damaged table meanwhile, and then nothing else shows that records are lost.
 const damagedFile = "DAMAGED"
+
+// checkingFile exists while the check in the background runs. Badger can panic if it reads a damaged block first. So if
+// a start finds this file, it waits for the whole check.
+const checkingFile = "CHECKING"
 
 // tableCheck is the check of all blocks of a database, in the background.
 type tableCheck struct {
@@ -31,11 +35,21 @@ type tableCheck struct {
 func checkFiles(cfg Config, dir string) (*tableCheck, error) {
 	marker := filepath.Join(dir, damagedFile)
 	if found, err := os.ReadFile(marker); err == nil {
-		return nil, fmt.Errorf("%w: an earlier start found: %s", ErrCorrupt, strings.TrimSpace(string(found)))
+		what := strings.TrimPrefix(strings.TrimSpace(string(found)), ErrCorrupt.Error()+": ")
+		return nil, fmt.Errorf("%w: an earlier start found: %s", ErrCorrupt, what)
 	}
 	tables, err := badgerfiles.Check(dir, neededAtStart, cfg.Logger)
 	if err != nil {
 		return nil, err
+	}
+
+	checking := filepath.Join(dir, checkingFile)
+	_, err = os.Stat(checking)
+	wasInterrupted := err == nil
+	if len(tables) > 0 {
+		if err := os.WriteFile(checking, nil, 0o600); err != nil {
+			return nil, err
+		}
 	}
 
 	c := &tableCheck{done: make(chan struct{})}
@@ -47,7 +61,13 @@ func checkFiles(cfg Config, dir string) (*tableCheck, error) {
 		if c.err = badgerfiles.CheckBlocks(tables); errors.Is(c.err, ErrCorrupt) {
 			c.err = errors.Join(c.err, atomicfile.Write(marker, fmt.Appendln(nil, c.err), 0o600))
 		}
+		if c.err == nil {
+			c.err = os.RemoveAll(checking)
+		}
 	}()
+	if wasInterrupted {
+		return c, c.wait(context.Background())
+	}
 	return c, nil
 }
 

@@ -105,3 +105,17 @@ func TestMergeWaitsForCheck(t *testing.T) {
 		<-merged
 	})
 }
+
+// TestInterruptedCheck: if a process ended during the check, the next start finds the damage before Badger reads it.
+func TestInterruptedCheck(t *testing.T) {
+	cfg := damagedStore(t, markParameter)
+	cfg.delayCheck = make(chan struct{})
+	interrupted, err := checkFiles(cfg, filepath.Join(cfg.Dir, "db-1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = Open(testConfig(t, cfg.Dir))
+	wantDamage(t, err)
+	close(cfg.delayCheck)
+	<-interrupted.done
+}

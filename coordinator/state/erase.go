@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -19,7 +20,12 @@ func (s *Store) PurgedIndex() uint64 {
 // Queries and commands wait for about a second, while the memory table is written to disk. Then the tables are merged,
 // which does not block them.
 func (s *Store) Erase() error {
-	if err := s.flushMemoryTable(); err != nil {
+	earlier, err := s.renewReader()
+	if err == nil {
+		earlier.Wait() // Badger keeps everything that an open transaction could read
+		err = s.flushMemoryTable()
+	}
+	if err != nil {
 		return fmt.Errorf("erase deleted records of the state: %w", err)
 	}
 
@@ -32,6 +38,22 @@ func (s *Store) Erase() error {
 		return fmt.Errorf("merge the tables of the state: %w", err)
 	}
 	return nil
+}
+
+// renewReader gives queries a reader that is newer than all deletions, and returns the earlier readers.
+func (s *Store) renewReader() (earlier *sync.WaitGroup, err error) {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	if s.halted != nil {
+		return nil, s.halted
+	}
+	db := s.current
+	if err := db.Update(func(txn *badger.Txn) error { return txn.Set(keyMeta(), encodeRecord(s.meta)) }); err != nil {
+		return nil, err
+	}
+	earlier, db.sinceErase = db.sinceErase, new(sync.WaitGroup)
+	s.showCommitted(db, nil, func() {})
+	return earlier, nil
 }
 
 // useDatabase returns the current database. It stays open until the caller calls readers.Done. Unlike a reader, this
@@ -54,15 +76,7 @@ func (s *Store) flushMemoryTable() error {
 	if s.halted != nil {
 		return s.halted
 	}
-	// Badger keeps everything that an open transaction could read. So queries first get a reader that is newer than all
-	// deletions. It does not see the scratch key.
-	err := s.current.Update(func(txn *badger.Txn) error { return txn.Set(keyMeta(), encodeRecord(s.meta)) })
-	if err != nil {
-		return err
-	}
-	s.showCommitted(s.current, nil, func() {})
-
-	err = s.current.Update(func(txn *badger.Txn) error { return txn.Set(newKey(tagScratch), nil) })
+	err := s.current.Update(func(txn *badger.Txn) error { return txn.Set(newKey(tagScratch), nil) })
 	if err != nil {
 		return err
 	}

@@ -7,20 +7,30 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"consort/coordinator/command"
 )
 
-// TestEraseSmall erases what the last command deleted, from a state that has only one level of tables.
-func TestEraseSmall(t *testing.T) {
+// TestEraseSmall erases what the last command deleted, from a state that has only one level of tables. A slow
+// query has begun before the deletion.
+func TestEraseSmall(t *testing.T) { synctest.Test(t, testEraseSmall) }
+
+func testEraseSmall(t *testing.T) {
 	w := newTestStore(t).setUp()
-	marker := rand.Text()
+	const marker = damageMarker
 	c := createJob(0)
 	c.Parameters = []*command.Parameter{{Name: "text", Values: []string{marker}}}
 	w.ok(c)
 	if err := w.s.Erase(); err != nil {
 		t.Fatal(err)
 	}
+	if !w.onDisk(marker) {
+		t.Fatal("the search does not find a value that is there")
+	}
+	go w.s.View(func(*View) error { time.Sleep(time.Minute); return nil })
+	synctest.Wait()
 	w.ok(&command.DeleteJobs{Ids: []string{jobID(0)}})
 	w.purgeAll(0)
 	if err := w.s.Erase(); err != nil {

@@ -27,10 +27,11 @@ var databaseName = regexp.MustCompile(`^db-[1-9][0-9]{0,17}$`)
 // database is an open Badger database and its readers.
 type database struct {
 	*badger.DB
-	name    string // of its directory: db-<n>
-	readers sync.WaitGroup
-	gaps    scan.Tracker
-	check   *tableCheck
+	name       string // of its directory: db-<n>
+	readers    sync.WaitGroup
+	sinceErase *sync.WaitGroup // the readers that began after the last Erase; guarded by Store.applying
+	gaps       scan.Tracker
+	check      *tableCheck
 }
 
 // Close waits for the check of the files, and closes the database.
@@ -162,15 +163,15 @@ func checkFormat(format uint32) error {
 	return nil
 }
 
-func openDatabase(cfg Config, name string, sync bool) (*database, error) {
+func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	path := filepath.Join(cfg.Dir, name)
 	check, err := checkFiles(cfg, path)
 	if err != nil {
 		return nil, err
 	}
-	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}, sync))
+	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}, syncWrites))
 	if err == nil {
-		return &database{DB: db, name: name, check: check}, nil
+		return &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup)}, nil
 	}
 
 	<-check.done
@@ -201,6 +202,7 @@ func badgerOptions(dir string, logger badger.Logger, sync bool) badger.Options {
 }
 
 // badgerLogger passes Badger's messages to slog. Those about normal work get the level debug.
+// It also pauses merges; see holdMerge.
 type badgerLogger struct {
 	log   *slog.Logger
 	check *tableCheck

@@ -15,7 +15,8 @@ import (
 func FuzzApplyBatch(f *testing.F) {
 	seed := newTestStore(f).setUp()
 	for _, c := range []*command.Command{
-		command.New("", createJob(1)), command.New("", &command.RunJob{Id: jobID(1)}), command.New("", &command.DeleteJobs{Ids: []string{jobID(1)}}),
+		command.New("", createJob(1)), command.New("", &command.RunJob{Id: jobID(1)}),
+		command.New("", &command.DeleteJobs{Ids: []string{jobID(1)}}),
 		command.New("", grant(1, 1)), command.New("", &command.Purge{Ids: []string{jobID(1)}}),
 		command.New("", &command.AddSite{Name: "obs", TokenSha256: make([]byte, 32)}), command.New("", &command.ExpireRequests{BeforeUs: 1}),
 		command.New("", &command.ForgetContent{Sha256: []string{sha("x")}, BeforeUs: 1}),

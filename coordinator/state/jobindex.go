@@ -119,6 +119,7 @@ func buildJobIndex(txn *scan.Txn) (*jobIndex, error) {
 	return x, nil
 }
 
+// activeOf returns nil for a job that has ended. After a start, it gets only the fields that indexedPart has stored.
 func activeOf(j *Job) *ActiveJob {
 	if j == nil || j.Deleted || isFinal(j) {
 		return nil

@@ -144,3 +144,25 @@ func TestSetWebhook(t *testing.T) {
 		t.Errorf("still stored: %v", u)
 	}
 }
+
+// TestDeletedNoticesAreNotRead: the last notice of an owner is found without reading the later ones that are deleted.
+func TestDeletedNoticesAreNotRead(t *testing.T) {
+	const jobs, kept = 500, 7
+	w := newTestStore(t).setUp()
+	for n := range jobs {
+		c := createJob(n)
+		c.Notify = NotifyMail
+		w.ok(c)
+		w.ok(&command.AbortJob{Id: c.Id})
+		if n >= kept {
+			w.ok(&command.DeleteJobs{Ids: []string{c.Id}})
+		}
+	}
+	var found []WaitingNotices
+	allocations := testing.AllocsPerRun(5, func() {
+		w.view(func(v *View) (err error) { found, err = v.WaitingNotices(NotifyMail); return err })
+	})
+	if len(found) != 1 || found[0].LastUs != w.head(jobID(kept-1)).NoticeUs || allocations > 2*jobs {
+		t.Errorf("%+v with %.0f allocations", found, allocations)
+	}
+}

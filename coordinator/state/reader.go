@@ -1,6 +1,7 @@
 package state
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"consort/coordinator/state/scan"
@@ -9,18 +10,20 @@ import (
 // reader is the read-only transaction that all queries of one applied index share. Badger allows that: reads do not
 // change such a transaction, and its iterators are counted atomically.
 //
-// A query cannot open a transaction of its own, because Badger waits until all commits in progress are on disk.
+// A query does not open its own transaction, because Badger would first wait for all commits in progress.
 type reader struct {
 	*scan.Txn
 	db    *database
-	users atomic.Int64 // queries and snapshots, and the store while the reader is the current one
+	group *sync.WaitGroup // see database.sinceErase
+	users atomic.Int64    // queries and snapshots, and the store while the reader is the current one
 }
 
 // newReader returns a reader of everything that is committed. It has one user, the caller. written are the keys
 // that were set since the last reader.
 func (db *database) newReader(written []string) *reader {
 	db.readers.Add(1)
-	r := &reader{Txn: db.gaps.Begin(db.DB, written), db: db}
+	r := &reader{Txn: db.gaps.Begin(db.DB, written), db: db, group: db.sinceErase}
+	r.group.Add(1)
 	r.users.Store(1)
 	return r
 }
@@ -29,6 +32,7 @@ func (db *database) newReader(written []string) *reader {
 func (r *reader) release() {
 	if r.users.Add(-1) == 0 {
 		r.Discard()
+		r.group.Done()
 		r.db.readers.Done()
 	}
 }

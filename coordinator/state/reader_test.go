@@ -52,7 +52,11 @@ func TestReadWhileWriting(t *testing.T) {
 		_, err := w.s.ApplyBatch([]Entry{entry})
 		applied <- err
 	}()
-	<-writes.started
+	select {
+	case <-writes.started:
+	case <-applied:
+		t.Fatal("Badger no longer logs the message at which this test holds the write")
+	}
 	read := make(chan int)
 	go func() { read <- w.countJobs() }()
 	select {

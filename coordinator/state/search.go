@@ -121,7 +121,8 @@ func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]
 		}
 		switch us := r.sampleEnd(prefixes, from); {
 		case us == 0:
-			return append(r.openLists(prefixes, from), new(foundSource)), nil // not none, even without lists
+			// The empty source means no match. Without any source, the caller would search all jobs.
+			return append(r.openLists(prefixes, from), new(foundSource)), nil
 		case rarest == nil || us < rarestUs:
 			rarest, rarestUs = prefixes, us
 		}

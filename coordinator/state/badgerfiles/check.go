@@ -3,8 +3,8 @@
 // Badger trusts its files. A damaged table makes it panic in a goroutine of its own, where the panic cannot be
 // recovered. A damaged block ends an iteration as if no more keys followed. Damage in the middle of a write-ahead log
 // loses the transactions after it. So Check compares checksums first. It accepts what a crash or a power cut leaves
-// behind, and removes it where Badger would fail on it. Most blocks of the tables are left to CheckBlocks, which can run
-// while the database is open.
+// behind, and removes it where Badger would fail on it. Most blocks of the tables are left to CheckBlocks, which can
+// run while the database is open.
 //
 // The package reads only files that Badger writes with consort's options: tables compressed with Snappy, no
 // encryption, and no value large enough for the value log. It does not read records, and it does not repair damage.
@@ -38,8 +38,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Check checks the files of the database in dir, which must be closed. A directory without a database is fine: Badger
 // makes a new one. The error is ErrDamaged, ErrLocked, or of the file system.
 //
-// Of each table it reads the index, the last block, and the blocks with keys that begin with one of the tags. It returns
-// the paths of the tables, for CheckBlocks.
+// Of each table it reads the index, the last block, and the blocks with keys that begin with one of the tags. It
+// returns the paths of the tables, for CheckBlocks.
 func Check(dir string, tags []byte, log *slog.Logger) (tables []string, err error) {
 	lock, err := lockDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -20,13 +20,13 @@ const (
 	jumpSteps = 16
 	// minGapSteps is the least work for which a gap is remembered.
 	minGapSteps = 128
-	// partSteps is the work after which the first part of a long gap is remembered. Its end may come too late for
-	// recentKeys.
+	// partSteps is the work after which the first part of a long gap is remembered. If more than recentKeys
+	// are written during a scan, later transactions get only these first parts.
 	partSteps = 8192
 )
 
-// recentKeys is how many of the last written keys a Tracker has at least. A transaction from before them cannot pass its
-// gaps to later ones.
+// recentKeys is how many of the last written keys a Tracker has at least. A transaction from before them cannot pass
+// its gaps to later ones.
 const recentKeys = 16 << 10
 
 // Tracker has the gaps of one database. Its zero value is ready for use.

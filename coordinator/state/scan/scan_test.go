@@ -126,7 +126,8 @@ func TestNumberOfGapsIsLimited(t *testing.T) {
 	var added, split = gaps{}, gaps{{"0", "9"}}
 	for i := range maxGaps + 10 {
 		key := fmt.Sprintf("%05d", i)
-		if added, split = added.with(gap{key, after(key)}), split.without([]string{key}); max(len(added), len(split)) > maxGaps {
+		added, split = added.with(gap{key, after(key)}), split.without([]string{key})
+		if max(len(added), len(split)) > maxGaps {
 			t.Fatalf("%d and %d gaps", len(added), len(split))
 		}
 	}
