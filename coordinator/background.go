@@ -70,7 +70,7 @@ func (s *Server) startBackground(context.Context) (err error) {
 	b.http.start("serve HTTP", b.failed, func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
 	b.eraser.start("erasures", b.failed, s.runErasures)
 	b.contentChecker.start("checks of stored files", b.failed, s.files.RunChecks)
-	b.stateChecker.start("this coordinator stops", b.failed, s.state.WaitChecked)
+	b.stateChecker.start("after the start", b.failed, s.state.WaitChecked)
 	if s.metrics != nil {
 		handler := metrics.Handler(s.registry, metrics.Probes{
 			Live:   []metrics.Check{{Name: "node", Run: func(context.Context) error { return s.replica.Err() }}},

@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/replica"
 	"consort/coordinator/state"
+	"consort/shared/siteapi"
 )
 
 // usedDir creates a data folder with a job, and returns the path of the job.
@@ -294,16 +295,22 @@ func TestInterruptedFirstStart(t *testing.T) {
 }
 
 // TestDamagedState damages a parameter of one job among many. The coordinator starts, and then stops with one line.
-func TestDamagedState(t *testing.T) {
+// Until it has stopped, it answers no site and archives no job.
+func TestDamagedState(t *testing.T) { coordtest.FakeTime(t, testDamagedState) }
+
+func testDamagedState(t *testing.T) {
 	const marker = "<|~^>{!}" // compression leaves it as it is
 	dir := t.TempDir()
-	n := coordtest.New(t, onDir(dir))
+	n := startSimulated(t, dir)
+	paris := n.AddSite("paris")
+	expiring := n.Create("probe", "DESTRUCTION", time.Now().Add(5*time.Minute).UTC().Format(time.RFC3339))
 	for i := range 300 {
 		text := rand.Text() + rand.Text()
 		if i == 150 {
 			text = marker
 		}
 		n.Create("probe", "text", text)
+		time.Sleep(time.Millisecond) // so that the ids are in order
 	}
 	halt(t, n.Server)
 	table := filepath.Join(dir, "state/db-1/000001.sst")
@@ -316,10 +323,18 @@ func TestDamagedState(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	n = coordtest.New(t, onDir(dir))
+	n = startSimulated(t, dir)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	stopped := n.Wait(ctx)
+	paris.UseNode(n)
+	if a := n.Do(coordtest.Request{Method: "GET", Path: siteapi.SelfPath, Token: paris.Token()}); a.Status != 500 {
+		t.Errorf("a site got status %d", a.Status)
+	}
+	time.Sleep(10 * time.Minute)
+	if phase := n.View(expiring).Phase; phase != "PENDING" {
+		t.Errorf("a job became %s", phase)
+	}
 	halt(t, n.Server)
 	for _, err := range []error{stopped, startRefused(t, dir)} {
 		if !errors.Is(err, state.ErrCorrupt) || strings.Contains(err.Error(), "\n") ||

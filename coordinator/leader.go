@@ -95,9 +95,13 @@ func (s *Server) beginLeaderWork(ctx context.Context) error {
 	defer s.leading.mu.Unlock()
 	run, cancel := context.WithCancel(ctx)
 	s.leading.cancel = cancel
-	s.leading.done.Go(func() { s.scheduler.Run(run) })
-	s.leading.done.Go(func() { s.housekeeper.Run(run) })
-	s.leading.done.Go(func() { s.notices.Run(run) })
+	for _, work := range []func(context.Context){s.scheduler.Run, s.housekeeper.Run, s.notices.Run} {
+		s.leading.done.Go(func() {
+			if s.state.WaitChecked(run) == nil { // in a damaged state, files that are in use could look unused
+				work(run)
+			}
+		})
+	}
 	return nil
 }
 

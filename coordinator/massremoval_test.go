@@ -64,7 +64,8 @@ func newManyJobs(t *testing.T) *manyJobs {
 	for part := range slices.Chunk(m.ids, len(m.ids)/50) {
 		wg.Go(func() {
 			for i := range part {
-				part[i] = coordtest.JobID(m.CreateAs(coordtest.Alice, "probe", "RUNID", fmt.Sprint("night ", i), "DESTRUCTION", expiry))
+				job := m.CreateAs(coordtest.Alice, "probe", "RUNID", fmt.Sprint("night ", i), "DESTRUCTION", expiry)
+				part[i] = coordtest.JobID(job)
 			}
 		})
 	}
@@ -78,7 +79,7 @@ func (m *manyJobs) checkRemoval(t *testing.T, remove func()) {
 	begin, stop := time.Now(), m.startClients(t)
 	remove()
 	for tick := time.Tick(50 * time.Millisecond); !m.arePurged(t) && !t.Failed(); <-tick {
-		if time.Since(begin) > 15*time.Minute {
+		if time.Since(begin) > 8*time.Minute {
 			t.Error("the jobs are not purged")
 		}
 	}

@@ -10,7 +10,7 @@ import (
 const MaxJobs = 32
 
 // DoForJobs changes many jobs with few commands, one after the other. build makes the command for some of the jobs. If
-// a command would write too much, fewer jobs are tried. After an error, the first done jobs are changed.
+// a command would write too much, fewer jobs are tried. After an error, only ids[:done] are known to be changed.
 func DoForJobs(ctx context.Context, log Log, ids []string, build func(ids []string) *Command) (done int, err error) {
 	for size := MaxJobs; done < len(ids); {
 		part := ids[done:min(done+size, len(ids))]

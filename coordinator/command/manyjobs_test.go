@@ -41,7 +41,9 @@ func TestDoForJobs(t *testing.T) {
 		"a huge job": {[]string{"a", "huge", "b"}, MaxJobs, 1, 3, ErrTooLarge},
 	} {
 		log := &limitedLog{limit: test.limit}
-		done, err := DoForJobs(t.Context(), log, test.ids, func(ids []string) *Command { return New("", &DeleteJobs{Ids: ids}) })
+		done, err := DoForJobs(t.Context(), log, test.ids, func(ids []string) *Command {
+			return New("", &DeleteJobs{Ids: ids})
+		})
 		if done != test.done || log.commands != test.commands || !errors.Is(err, test.err) ||
 			!slices.Equal(log.deleted, test.ids[:done]) {
 			t.Errorf("%s: %d jobs in %d commands, %v; deleted: %v", name, done, log.commands, err, log.deleted)

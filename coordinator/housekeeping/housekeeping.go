@@ -23,7 +23,6 @@ const pause = 100 * time.Millisecond
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
-	WaitChecked(context.Context) error
 	Active(id string) *state.ActiveJob
 	BusySites() []string
 	OpenAttempts(site string) []state.OpenAttempt
@@ -108,9 +107,7 @@ func (h *Housekeeper) Run(ctx context.Context) {
 		defer close(deadlines)
 		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
 	}()
-	if h.cfg.State.WaitChecked(ctx) == nil { // in a damaged state, files that are in use would look unused
-		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.archive, h.purge, h.removeUnreferenced, h.removeStray))
-	}
+	h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.archive, h.purge, h.removeUnreferenced, h.removeStray))
 	<-deadlines
 }
 

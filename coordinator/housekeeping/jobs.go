@@ -64,7 +64,7 @@ func (h *Housekeeper) purge(ctx context.Context, now time.Time, next *earliest) 
 		changed, err := h.changeJobs(ctx, queue, func(ids []string) proto.Message {
 			return &command.Purge{Ids: ids, Limit: purgeKeys}
 		})
-		if !changed {
+		if !changed { // otherwise failed jobs are tried again
 			return err
 		}
 	}

@@ -83,8 +83,8 @@ func (s *Service) Delete(ctx context.Context, p auth.Principal, list, id string)
 	return err
 }
 
-// DeleteMany deletes jobs with few commands, and returns the deleted ones. It skips jobs that do not exist or that p may
-// not read, so it can be repeated. If p may read a job but not delete it, nothing is deleted.
+// DeleteMany deletes jobs with few commands, and returns the deleted ones. It skips jobs that do not exist or that p
+// may not read, so it can be repeated. If p may read a job but not delete it, nothing is deleted.
 func (s *Service) DeleteMany(ctx context.Context, p auth.Principal, ids []string) (deleted []string, err error) {
 	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
 		return nil, err

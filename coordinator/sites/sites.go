@@ -44,8 +44,14 @@ const TokenLife = time.Hour
 
 // State is the replicated state.
 type State interface {
-	View(func(*state.View) error) error
+	Viewer
 	OpenAttempts(site string) []state.OpenAttempt
+	WaitChecked(context.Context) error
+}
+
+// Viewer reads records of the state.
+type Viewer interface {
+	View(func(*state.View) error) error
 }
 
 // Config wires a Service.
@@ -156,7 +162,7 @@ func CheckProtocol(version int) error {
 
 // Authenticate returns the site that signed the bearer token. It fails with siteapi.ErrBadToken or ErrRevoked.
 func (s *Service) Authenticate(ctx context.Context, token string) (string, error) {
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+	if err := s.waitForState(ctx); err != nil {
 		return "", err
 	}
 	var name string
@@ -171,6 +177,15 @@ func (s *Service) Authenticate(ctx context.Context, token string) (string, error
 		return "", ErrRevoked
 	}
 	return name, err
+}
+
+// waitForState waits until a site can be answered. After a start, the state must be checked first: a damaged attempt
+// would look unknown, and its site would end it.
+func (s *Service) waitForState(ctx context.Context) error {
+	if err := s.cfg.State.WaitChecked(ctx); err != nil {
+		return err
+	}
+	return s.cfg.Log.WaitRead(ctx)
 }
 
 func enrolledKey(v *state.View, name string) (ed25519.PublicKey, error) {
@@ -205,7 +220,7 @@ func (s *Service) SiteByKey(ctx context.Context, key ssh.PublicKey) (string, err
 }
 
 func (s *Service) siteByPublicKey(ctx context.Context, key ed25519.PublicKey) (string, error) {
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+	if err := s.waitForState(ctx); err != nil {
 		return "", err
 	}
 	var site *state.Site
@@ -269,7 +284,7 @@ func (s *Service) Status(name string) Status {
 }
 
 // IsRevoked reports whether the key of a site was revoked. An unknown site counts as revoked.
-func IsRevoked(st State, name string) bool {
+func IsRevoked(st Viewer, name string) bool {
 	var site *state.Site
 	err := st.View(func(v *state.View) (err error) {
 		site, err = v.Site(name)
