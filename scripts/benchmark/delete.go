@@ -10,8 +10,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// measureDeletion deletes all jobs of an owner but the oldest, and compares the list of the owner before and after
-// that. Afterwards, the list begins with the deleted keys.
+// measureDeletion deletes all jobs of an owner except the oldest 1,000, and compares the list of the owner before and
+// after that. Afterwards, the list begins with the deleted keys.
 func measureDeletion(ctx context.Context, b *bench) (err error) {
 	const kept = 1000
 	f, err := b.newFolder(ctx, "delete")
@@ -19,7 +19,9 @@ func measureDeletion(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	var jobs []string
-	err = f.fill(ctx, kept+choose(b.quick, 20_000, 100_000), func(_ int, c *command.CreateJob) { jobs = append(jobs, c.Id) })
+	err = f.fill(ctx, kept+choose(b.quick, 20_000, 100_000), func(_ int, c *command.CreateJob) {
+		jobs = append(jobs, c.Id)
+	})
 	if err != nil {
 		return err
 	}

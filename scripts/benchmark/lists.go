@@ -53,7 +53,8 @@ func measureStartAfterKill(ctx context.Context, b *bench, f *folder) error {
 	if s, err = b.dev(f.dir); err != nil {
 		return err
 	}
-	addWithLimit(&b.table, "start after kill -9 under load, over "+count(f.jobs)+" jobs", time.Since(begin), 10*time.Second, ms)
+	addWithLimit(&b.table, "start after kill -9 under load, over "+count(f.jobs)+" jobs",
+		time.Since(begin), 10*time.Second, ms)
 	return s.stop()
 }
 

@@ -41,8 +41,8 @@ var loads = []struct {
 	create, read float64 // target ratios; 0: none
 }{{1, "1 client", 0, 0}, {16, "16 clients", 0, 0}, {64, "64 clients", 0.6, 0.4}}
 
-// measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine changes.
-// Each turn begins when the background work of the one before it is done.
+// measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine
+// changes. Each turn begins when the background work of the one before it is done.
 func measureInTurns(
 	ctx context.Context, clients int, d time.Duration, s *server, ceilingOp, op func() error,
 ) (ceiling, got loadResult, err error) {

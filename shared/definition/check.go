@@ -85,8 +85,8 @@ func (d *Definition) Check(given map[string][]string, requireAll bool) (Values, 
 	return values, append(problems, d.findUnsafeValues(values)...)
 }
 
-// Effective returns the effective values of a job, including defaults. given returns the values that the user gave for a
-// parameter. They are not checked again: Check has returned them when the job was created.
+// Effective returns the effective values of a job, including defaults. given returns the values that the user gave for
+// a parameter. They are not checked again: Check has returned them when the job was created.
 func (d *Definition) Effective(given func(name string) []string) Values {
 	list := make([]Value, 0, len(d.Parameters))
 	for i := range d.Parameters {

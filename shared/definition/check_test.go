@@ -201,7 +201,7 @@ func TestCheckKeepsCanonicalValues(t *testing.T) {
 			return nil
 		}
 		if diff := cmp.Diff(slices.Collect(values.All()), slices.Collect(d.Effective(stored).All())); diff != "" {
-			t.Fatalf("the values of a stored job are others:\n%s", diff)
+			t.Fatalf("the values of a stored job differ:\n%s", diff)
 		}
 		data, err := d.ParamsJSON(values)
 		if err != nil || !json.Valid(data) {

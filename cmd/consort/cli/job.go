@@ -380,11 +380,13 @@ func (a *App) deleteJobs(cmd *cobra.Command, args []string) error {
 	for _, text := range args {
 		job, err := a.findJob(cmd.Context(), c, text)
 		if err != nil {
+			a.notify("No job was deleted.")
 			return err
 		}
 		found = append(found, job.ID)
 	}
-	for part := range slices.Chunk(found, userapi.MaxDeletedJobs) {
+	slices.Sort(found)
+	for part := range slices.Chunk(slices.Compact(found), userapi.MaxDeletedJobs) {
 		if err := c.DeleteJobs(cmd.Context(), part); err != nil {
 			return err
 		}
