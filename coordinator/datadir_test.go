@@ -327,7 +327,6 @@ func testDamagedState(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	stopped := n.Wait(ctx)
-	paris.UseNode(n)
 	if a := n.Do(coordtest.Request{Method: "GET", Path: siteapi.SelfPath, Token: paris.Token()}); a.Status != 500 {
 		t.Errorf("a site got status %d", a.Status)
 	}
