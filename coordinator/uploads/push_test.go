@@ -377,6 +377,7 @@ func TestSharedConnection(t *testing.T) {
 	gone, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
 	var wg sync.WaitGroup
+	begin := make(chan struct{}) // preparing a push can take longer than the push before it
 	for n := range 40 {
 		job := w.lease("here", uint64(n+1))
 		files := []staging.File{
@@ -384,6 +385,7 @@ func TestSharedConnection(t *testing.T) {
 			output(t, dir, fmt.Sprintf("%d/b", n), 0, byte(n+100)),
 		}
 		wg.Go(func() {
+			<-begin
 			m, err := u.Push(t.Context(), staging.Upload{Job: job, Epoch: uint64(n + 1), Files: files})
 			if err == nil {
 				err = w.seal(job, uint64(n+1), m)
@@ -393,10 +395,14 @@ func TestSharedConnection(t *testing.T) {
 			}
 		})
 		if n == 20 {
-			wg.Go(func() { _, _ = u.Push(gone, staging.Upload{Job: job, Epoch: 99, Files: files}) })
-			giveUp()
+			wg.Go(func() {
+				<-begin
+				_, _ = u.Push(gone, staging.Upload{Job: job, Epoch: 99, Files: files})
+			})
 		}
 	}
+	close(begin)
+	giveUp()
 	wg.Wait()
 	if n := dials.Load(); n >= 40 {
 		t.Errorf("%d connections for 40 pushes", n)
