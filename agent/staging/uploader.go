@@ -266,8 +266,12 @@ func (p *push) makeDirs(s *session, indices []int) error {
 		if err == nil {
 			continue
 		}
-		if info, serr := s.Stat(p.remote(d)); serr == nil && info.IsDir() {
+		info, statErr := s.Stat(p.remote(d))
+		if statErr == nil && info.IsDir() {
 			continue
+		}
+		if statErr != nil && !isFinal(fromServer(statErr)) { // the directory may be that of an earlier try
+			err = statErr
 		}
 		return fmt.Errorf("create directory %q: %w", d, fromServer(err))
 	}
