@@ -10,13 +10,12 @@ import (
 	"consort/shared/telemetry/metrics"
 )
 
-// background is what runs from the end of Start until Stop: the servers of the listeners, and the work on stored files.
+// background is what runs until Stop: the servers of the listeners, the work on stored files, and the contact with
+// other nodes.
 type background struct {
-	http, sftp, metrics task
-	eraser              task // erases the values of deleted jobs from the disk
-	contentChecker      task // finds damaged files in the content store
-	stateChecker        task // stops the node if the state is damaged
-	failed              chan error
+	tasks  []*task // in the order in which they stop
+	eraser *task   // erases the values of deleted jobs from the disk; it may not stop in time
+	failed chan error
 }
 
 // task is one goroutine of the background.
@@ -25,22 +24,40 @@ type task struct {
 	done   sync.WaitGroup
 }
 
-// start runs a function until stop. If it ends earlier with an error, the error goes to failed.
-func (t *task) start(name string, failed chan<- error, run func(context.Context) error) {
+// start runs a function until Stop. If it ends earlier with an error, the node fails.
+func (b *background) start(name string, run func(context.Context) error) {
+	b.tasks = append(b.tasks, b.newTask(name, run))
+}
+
+// startLoop runs a function that cannot fail.
+func (b *background) startLoop(run func(context.Context)) {
+	b.start("", func(ctx context.Context) error { run(ctx); return nil })
+}
+
+func (b *background) newTask(name string, run func(context.Context) error) *task {
 	ctx, cancel := context.WithCancel(context.Background())
-	t.cancel = cancel
+	t := &task{cancel: cancel}
 	t.done.Go(func() {
 		if err := run(ctx); err != nil && ctx.Err() == nil {
-			failed <- fmt.Errorf("%s: %w", name, err)
+			b.fail(fmt.Errorf("%s: %w", name, err))
 		}
 	})
+	return t
+}
+
+// fail makes Wait return an error.
+func (b *background) fail(err error) {
+	select {
+	case b.failed <- err:
+	default: // there is an earlier one
+	}
 }
 
 func (t *task) stop() {
-	if t.cancel != nil {
+	if t != nil {
 		t.cancel()
+		t.done.Wait()
 	}
-	t.done.Wait()
 }
 
 // stopWithin is stop, but it returns an error if ctx ends first.
@@ -56,28 +73,37 @@ func (t *task) stopWithin(ctx context.Context) error {
 }
 
 // startBackground starts the tasks of the background.
-func (s *Server) startBackground(context.Context) (err error) {
+func (s *Server) startBackground(context.Context) error {
 	b := &s.background
-	b.failed = make(chan error, 6) // one for each task
-	s.sftpServer, err = uploads.NewServer(uploads.ServerConfig{
+	sftp, err := uploads.NewServer(uploads.ServerConfig{
 		Uploads: s.uploads, Sites: s.sites, HostKey: s.hostKey, Logger: s.cfg.Logger.With("part", "sftp"),
 	})
 	if err != nil {
 		return err
 	}
 
-	b.sftp.start("serve SFTP", b.failed, func(ctx context.Context) error { return s.sftpServer.Serve(ctx, s.sftp) })
-	b.http.start("serve HTTP", b.failed, func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
-	b.eraser.start("erasures", b.failed, s.runErasures)
-	b.contentChecker.start("checks of stored files", b.failed, s.files.RunChecks)
-	b.stateChecker.start("after the start", b.failed, s.state.WaitChecked)
+	s.sftpServer.Store(sftp)
+	s.replica.OnLeadership(s.beginLeaderWork, s.endLeaderWork)
+	b.startLoop(s.presence.Share(s.replica))
+	b.startLoop(s.live.Share(s.replica))
+	if s.gossip != nil {
+		b.startLoop(s.nodes.Watch)
+		b.start("stop", s.watchMembership)
+		b.start("stop", s.watchSpace)
+	}
+
+	b.start("serve HTTP", func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
+	b.start("serve SFTP", func(ctx context.Context) error { return sftp.Serve(ctx, s.sftp) })
+	b.eraser = b.newTask("erasures", s.runErasures)
+	b.start("checks of stored files", s.files.RunChecks)
+	b.start("after the start", s.state.WaitChecked)
 	if s.metrics != nil {
 		handler := metrics.Handler(s.registry, metrics.Probes{
 			Live:   []metrics.Check{{Name: "node", Run: func(context.Context) error { return s.replica.Err() }}},
 			Ready:  []metrics.Check{{Name: "service", Run: func(context.Context) error { return s.ready() }}},
 			Notice: s.notice,
 		})
-		b.metrics.start("serve metrics", b.failed, func(ctx context.Context) error {
+		b.start("serve metrics", func(ctx context.Context) error {
 			return metrics.Serve(ctx, s.metrics, handler, s.cfg.Logger)
 		})
 	}
@@ -105,10 +131,7 @@ func (s *Server) Stop(ctx context.Context) error {
 
 func (s *Server) stop(ctx context.Context) error {
 	s.hub.Close() // answers all waiting requests, so that the HTTP server can stop
-	for _, t := range []*task{
-		&s.background.http, &s.background.sftp, &s.background.metrics, &s.background.contentChecker,
-		&s.background.stateChecker,
-	} {
+	for _, t := range s.background.tasks {
 		t.stop()
 	}
 	for _, l := range []interface{ Close() error }{s.http, s.sftp, s.metrics} {
@@ -131,9 +154,15 @@ func (s *Server) stop(ctx context.Context) error {
 	if s.uploads != nil {
 		errs = append(errs, s.uploads.Close())
 	}
+	if s.gossip != nil {
+		errs = append(errs, s.gossip.Stop())
+	}
 	if s.port != nil {
 		errs = append(errs, s.port.Close())
+	} else if s.peers != nil {
+		errs = append(errs, s.peers.Close())
 	}
+	s.hashes.Stop()
 	if s.state != nil && stillMerging == nil { // the state must stay open while it merges; the data survive a hard end
 		errs = append(errs, s.state.Close())
 	}

@@ -17,15 +17,19 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/notify"
 	"consort/coordinator/openid"
+	"consort/coordinator/peer"
 	"consort/shared/config"
 )
 
 // Config is the configuration of a coordinator. The zero value of a field is its default, unless it is required.
 type Config struct {
 	Dir string // data folder; required
-	// Addresses to listen on, host:port; port 0 takes any free one. HTTP, SFTP and Peer are required;
+	// Addresses to listen on, host:port; port 0 takes any free one. HTTP and SFTP are required;
 	// without Metrics there is no metrics listener.
-	HTTP, SFTP, Peer, Metrics string
+	HTTP, SFTP, Metrics string
+	Cluster             ClusterConfig
+	// Join is the token of an invitation. It is ignored if the data folder belongs to that cluster.
+	Join string
 	// PublicURL is the base of absolute links if there is a proxy. Default: the address that the client used.
 	PublicURL string
 	// Proxies are the proxies whose header X-Forwarded-For has the address of the client.
@@ -51,12 +55,12 @@ type Config struct {
 	Version  string
 	Logger   *slog.Logger // required
 
-	// WallClock is the machine's clock, Listen opens ports; tests set them. Default: time.Now and net.Listen.
+	// WallClock is the machine's clock, Listen opens ports, Dial connects to other nodes. Tests set them.
 	WallClock func() time.Time
 	Listen    func(network, address string) (net.Listener, error)
+	Dial      peer.Dialer
 	// The other fields are for tests. Their defaults are in the packages that use them.
 	SpaceLimits   content.SpaceLimits
-	SnapshotBytes int64
 	OfflineAfter  time.Duration // silence after which a site counts as offline; default 90 s
 	SilenceLimits attempts.SilenceLimits
 	ConfirmWithin time.Duration
@@ -73,7 +77,6 @@ type File struct {
 	Data        string          `toml:"data"`        // data folder
 	HTTP        string          `toml:"http"`        // address to listen on
 	SFTP        string          `toml:"sftp"`        // address to listen on
-	Peer        string          `toml:"peer"`        // address to listen on, for other coordinators
 	Metrics     string          `toml:"metrics"`     // address to listen on; empty: none
 	PublicURL   string          `toml:"public_url"`  // base of links, behind a proxy
 	Proxies     config.Networks `toml:"proxies"`     // addresses of proxies
@@ -85,6 +88,7 @@ type File struct {
 	Examples    bool            `toml:"examples"`    // publish the examples too
 	Anonymous   bool            `toml:"anonymous"`   // serve callers without credentials
 	Tokens      []FileToken     `toml:"token"`
+	Cluster     ClusterConfig   `toml:"cluster"`
 	OpenID      *FileOpenID     `toml:"openid"`
 
 	Mail            *FileMail       `toml:"mail"`             // server that sends notices to the owners of jobs
@@ -100,7 +104,7 @@ type FileToken struct {
 
 // LoadFile reads coordinator.toml. Its errors have file, line and key.
 func LoadFile(path string) (*File, error) {
-	f := &File{HTTP: "127.0.0.1:8080", SFTP: "127.0.0.1:2222", Peer: "127.0.0.1:0"}
+	f := &File{HTTP: "127.0.0.1:8080", SFTP: "127.0.0.1:2222"}
 	if err := config.Load(path, f); err != nil {
 		return nil, err
 	}
@@ -199,14 +203,23 @@ func (c *Config) validate() error {
 	if c.Listen == nil {
 		c.Listen = net.Listen
 	}
-	return nil
+	if c.Dial == nil {
+		c.Dial = peer.DialTCP
+	}
+	return c.checkCluster()
 }
 
 func (c *Config) checkAddresses() error {
-	for _, a := range []struct{ key, address string }{
-		{"http", c.HTTP}, {"sftp", c.SFTP}, {"peer", c.Peer}, {"metrics", c.Metrics},
-	} {
-		if a.key == "metrics" && a.address == "" {
+	type keyed struct{ key, address string }
+	all := []keyed{
+		{"http", c.HTTP}, {"sftp", c.SFTP}, {"metrics", c.Metrics},
+		{"cluster.peer", c.Cluster.Peer}, {"cluster.advertise", c.Cluster.Advertise},
+	}
+	for _, node := range c.Cluster.Nodes {
+		all = append(all, keyed{"cluster.nodes", node})
+	}
+	for _, a := range all {
+		if a.address == "" && a.key != "http" && a.key != "sftp" {
 			continue
 		}
 		_, port, err := net.SplitHostPort(a.address)
@@ -221,7 +234,9 @@ func (c *Config) checkAddresses() error {
 }
 
 func (c *Config) checkURLs() error {
-	for _, u := range []struct{ key, value string }{{"public_url", c.PublicURL}, {"authority", c.Authority}} {
+	for _, u := range []struct{ key, value string }{
+		{"public_url", c.PublicURL}, {"authority", c.Authority}, {"cluster.url", c.Cluster.URL},
+	} {
 		if u.value == "" {
 			continue
 		}

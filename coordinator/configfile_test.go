@@ -62,7 +62,7 @@ func TestValidateAddresses(t *testing.T) {
 		"127.0.0.1:no-such-service": "http: \"127.0.0.1:no-such-service\": a port is a number",
 		"127.0.0.1":                 "http: \"127.0.0.1\" is not an address of the form host:port",
 	} {
-		c := Config{Dir: "d", Logger: slog.New(slog.DiscardHandler), HTTP: address, SFTP: ":0", Peer: ":0"}
+		c := Config{Dir: "d", Logger: slog.New(slog.DiscardHandler), HTTP: address, SFTP: ":0"}
 		got := ""
 		if err := c.validate(); err != nil {
 			got = err.Error()

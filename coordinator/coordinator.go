@@ -3,15 +3,16 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,11 +23,13 @@ import (
 	"consort/coordinator/api"
 	"consort/coordinator/attempts"
 	"consort/coordinator/auth"
+	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
 	"consort/coordinator/housekeeping"
 	"consort/coordinator/jobs"
+	"consort/coordinator/member"
 	"consort/coordinator/notify"
 	"consort/coordinator/peer"
 	"consort/coordinator/pki"
@@ -45,9 +48,6 @@ import (
 // backupAge is how old the last change must be for a state that may come from a backup.
 const backupAge = time.Minute
 
-// startTimeout is how long Start waits until the cluster has a leader.
-const startTimeout = 30 * time.Second
-
 // Server is a running coordinator.
 type Server struct {
 	cfg      Config
@@ -55,6 +55,7 @@ type Server struct {
 	claim    *replica.DirLock
 	hostKey  ssh.Signer
 	secret   pki.Secret
+	ca       *pki.Authority
 	registry *prometheus.Registry
 
 	hub     *watch.Hub
@@ -66,6 +67,10 @@ type Server struct {
 	port          *peer.Port
 	replica       *replica.Replica
 	log           *replicatedLog
+	gossip        *member.Gossip      // nil without cluster.peer
+	invitation    *cluster.Invitation // nil without Config.Join
+	hashes        cluster.Hashes
+	nodes         *cluster.Service
 
 	accounts    *accounts.Service
 	notices     *notify.Service
@@ -73,6 +78,7 @@ type Server struct {
 	presence    *sites.Presence
 	sites       *sites.Service
 	attempts    *attempts.Service
+	live        *attempts.LiveLogs
 	jobs        *jobs.Service
 	changes     scheduler.Changes
 	scheduler   *scheduler.Scheduler
@@ -81,15 +87,18 @@ type Server struct {
 	leading     leaderWork
 
 	api                 *api.Server
-	sftpServer          *uploads.Server
+	sftpServer          atomic.Pointer[uploads.Server]
+	peers               net.Listener
 	http, sftp, metrics net.Listener // metrics: also for health checks; nil if not configured
 	background          background
+	started             chan struct{} // closed when the node answers requests
 
 	stopOnce sync.Once
 	stopErr  error
 }
 
-// Start starts a coordinator and returns when it can answer requests. After an error nothing is left running.
+// Start starts a coordinator and returns when it can answer requests. For that, most voters must run. After an error
+// nothing is left running.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -97,7 +106,8 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if err := checkSpace(cfg.Dir); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, hub: watch.New(), registry: metrics.NewRegistry()}
+	s := &Server{cfg: cfg, hub: watch.New(), registry: metrics.NewRegistry(), started: make(chan struct{})}
+	s.background.failed = make(chan error, 1)
 	if err := s.start(ctx); err != nil {
 		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
@@ -106,46 +116,17 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// start runs the steps of a start: first the disk, last the listeners, so that each step finds what it needs.
+// start runs the steps of a start: first the disk, last the other nodes, so that each step finds what it needs.
 func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		s.openIdentity, s.listen, s.openContent, s.openState, s.openReplica, s.buildServices, s.startLeading,
-		s.startBackground,
+		s.openIdentity, s.listen, s.openKeys, s.openContent, s.openState, s.openPort, s.openReplica, s.startGossip,
+		s.buildServices, s.startBackground, s.enterCluster,
 	} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// openIdentity reads the identity and keys of this node. The first start creates them.
-func (s *Server) openIdentity(context.Context) error {
-	id, err := replica.ReadIdentity(s.cfg.Dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		id, err = replica.Identity{Cluster: pki.NewID(), Node: pki.NewID()}, nil
-	}
-	if err != nil {
-		return err
-	}
-
-	if s.claim, err = replica.LockDir(s.cfg.Dir, id); err != nil {
-		return err
-	}
-	s.identity = id
-	if err := checkParts(s.cfg.Dir); err != nil {
-		return err
-	}
-
-	if s.cfg.Authority == "" {
-		s.cfg.Authority = defaultAuthority(id.Cluster)
-	}
-
-	if s.hostKey, err = pki.EnsureHostKey(s.dir("pki")); err != nil {
-		return err
-	}
-	s.secret, err = pki.EnsureSecret(s.dir("pki"))
-	return err
 }
 
 func (s *Server) dir(name string) string { return filepath.Join(s.cfg.Dir, name) }
@@ -155,7 +136,10 @@ func (s *Server) listen(context.Context) error {
 	for _, l := range []struct {
 		key, address string
 		into         *net.Listener
-	}{{"http", s.cfg.HTTP, &s.http}, {"sftp", s.cfg.SFTP, &s.sftp}, {"metrics", s.cfg.Metrics, &s.metrics}} {
+	}{
+		{"http", s.cfg.HTTP, &s.http}, {"sftp", s.cfg.SFTP, &s.sftp}, {"metrics", s.cfg.Metrics, &s.metrics},
+		{"cluster.peer", cmp.Or(s.cfg.Cluster.Peer, "127.0.0.1:0"), &s.peers},
+	} {
 		if l.address == "" {
 			continue
 		}
@@ -192,7 +176,7 @@ func (s *Server) openContent(context.Context) (err error) {
 
 func (s *Server) openState(context.Context) (err error) {
 	s.state, err = state.Open(state.Config{
-		Dir: s.dir("state"), Logger: s.cfg.Logger.With("part", "state"), Publish: s.publish,
+		Dir: s.dir("state"), Logger: s.cfg.Logger.With("part", "state"), Publish: s.publish, Marked: s.hashes.Begin,
 	})
 	if err != nil {
 		return err
@@ -202,27 +186,14 @@ func (s *Server) openState(context.Context) (err error) {
 	return s.checkState()
 }
 
-func (s *Server) openReplica(context.Context) error {
-	ca, err := pki.EnsureAuthority(s.dir("pki"), s.identity.Cluster)
-	if err != nil {
-		return err
+func (s *Server) openReplica(context.Context) (err error) {
+	var bootstrap []replica.Member
+	if !s.identity.Joined {
+		bootstrap = []replica.Member{{ID: s.identity.Node, Address: s.peerAddress()}}
 	}
-	node, err := ca.EnsureNode(s.dir("pki"), s.identity.Node)
-	if err != nil {
-		return err
-	}
-
-	s.port, err = peer.Listen(peer.Config{
-		Listen: s.cfg.Peer, Open: s.cfg.Listen, TLS: node.PeerTLS(), PeerID: node.PeerID,
-		Logger: s.cfg.Logger.With("part", "peer"),
-	})
-	if err != nil {
-		return fmt.Errorf("peer: %w", err)
-	}
-
 	s.replica, err = replica.Open(replica.Config{
 		Dir: s.dir("raft"), Identity: s.identity, Machine: machine{s.state}, Peer: s.port,
-		Bootstrap:     []replica.Server{{ID: s.identity.Node, Address: s.port.Addr().String()}},
+		Bootstrap:     bootstrap,
 		LeaderStarted: leaderStarted(s.identity.Node),
 		LastTime:      s.state.LastTime,
 		WallClock:     s.cfg.WallClock,
@@ -231,12 +202,14 @@ func (s *Server) openReplica(context.Context) error {
 		Restored:      s.hub.WakeAll,
 		Logger:        s.cfg.Logger.With("part", "raft"),
 		Registerer:    s.registry,
-		SnapshotBytes: s.cfg.SnapshotBytes,
+		SnapshotBytes: int64(s.cfg.Cluster.SnapshotEvery), TrailingLogs: s.cfg.Cluster.LogEntries,
+		ElectionTimeout: time.Duration(s.cfg.Cluster.ElectionTimeout),
 	})
 	if err != nil {
 		return err
 	}
-	return s.checkVoters()
+	s.maybeRestored = s.maybeRestored && len(s.replica.Others()) == 0 // a backup becomes a cluster of one
+	return s.checkMembers()
 }
 
 // buildServices creates the services and the HTTP server that uses them.
@@ -247,6 +220,7 @@ func (s *Server) buildServices(context.Context) error {
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
 	s.log = &replicatedLog{replica: s.replica, files: s.files, wallClock: s.cfg.WallClock}
+	s.buildNodes(guard)
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
 		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
@@ -261,7 +235,7 @@ func (s *Server) buildServices(context.Context) error {
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
 	s.sites = sites.New(sites.Config{
 		Log: s.log, State: s.state, Guard: guard, Presence: s.presence,
-		WallClock: s.cfg.WallClock, SFTP: s.sftpAddresses, Disconnect: s.disconnect,
+		WallClock: s.cfg.WallClock, SFTP: s.sftpAddresses,
 	})
 
 	if err := s.buildJobs(guard); err != nil {
@@ -280,7 +254,7 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	s.api, err = api.New(api.Config{
 		Routes: routes, Guard: guard, Logger: s.cfg.Logger.With("part", "http"),
-		Ready: s.ready, Notice: s.notice,
+		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult,
 	})
@@ -289,9 +263,9 @@ func (s *Server) buildServices(context.Context) error {
 
 // buildJobs creates the services for jobs and attempts, and the uploads.
 func (s *Server) buildJobs(guard *auth.Guard) (err error) {
-	live := attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
+	s.live = attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
 	s.jobs = jobs.New(jobs.Config{
-		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.files, Live: live, Definitions: s.definitions,
+		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.files, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock,
 		Keys:      jobs.Keys{Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests")},
@@ -307,7 +281,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 
 	s.attempts = attempts.New(attempts.Config{
 		Log: s.log, State: s.state, Specs: s.jobs, Files: s.files, Uploads: s.uploads, Definitions: s.definitions,
-		Presence: s.presence, Live: live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
+		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"),
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
 	})
@@ -321,23 +295,12 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 		State: s.state, Leases: s.attempts, Files: s.files, Presence: s.presence, Guard: guard,
 		Hub: s.hub, Changes: &s.changes, Logger: s.cfg.Logger.With("part", "scheduler"), Now: s.log.now, MaybeRestored: s.maybeRestored,
 	})
+	s.scheduler.Share(s.replica)
 	s.housekeeper = housekeeping.New(housekeeping.Config{
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,
 		SilenceLimits: s.cfg.SilenceLimits, FileGrace: s.cfg.FileGrace, ReportTime: s.cfg.ReportTime,
 	})
-}
-
-// ready returns why this node cannot answer requests, or nil if it can.
-func (s *Server) ready() error {
-	if err := s.replica.Ready(); err != nil {
-		return err
-	}
-	soft, _, err := s.files.LowSpace()
-	if err == nil && soft {
-		err = content.ErrDiskLow
-	}
-	return err
 }
 
 // notice returns a message for the operator of a node that is ready, or "".
@@ -356,13 +319,6 @@ func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch ui
 	return l.attempts.UploadLease(ctx, site, job, epoch)
 }
 
-// disconnect closes the SFTP connections of a site.
-func (s *Server) disconnect(site string) {
-	if s.sftpServer != nil {
-		s.sftpServer.Disconnect(site)
-	}
-}
-
 func (s *Server) sftpAddresses() []siteapi.SFTP {
 	address := s.cfg.PublicSFTP
 	if address == "" {
@@ -378,11 +334,14 @@ func (s *Server) pagesURL() string {
 	if s.cfg.PublicURL != "" {
 		return s.cfg.PublicURL
 	}
-	scheme := "http"
+	return s.urlOf(s.http.Addr().String())
+}
+
+func (s *Server) urlOf(address string) string {
 	if s.cfg.TLSCert != "" {
-		scheme = "https"
+		return "https://" + address
 	}
-	return scheme + "://" + s.http.Addr().String()
+	return "http://" + address
 }
 
 // Addresses are where a server listens.

@@ -30,10 +30,10 @@ const (
 var dataParts = []struct{ path, without string }{
 	{"pki/ssh_host_ed25519_key", "sites would refuse a new host key"},
 	{"pki/cluster.key", "the values of secret parameters would be lost"},
-	{"content/sha256", "inputs and results would be lost"},
-	{statePart, logUncheckable},
 	{"pki/ca.crt", "the nodes of the cluster would refuse a new authority"},
 	{"pki/ca.key", "the nodes of the cluster would refuse a new authority"},
+	{"content/sha256", "inputs and results would be lost"},
+	{statePart, logUncheckable},
 	{"pki/node.crt", "other nodes would not know this one"},
 	{"pki/node.key", "other nodes would not know this one"},
 	{"raft", changesLost},
@@ -134,15 +134,23 @@ func (s *Server) stateCluster() (id string, err error) {
 	return id, err
 }
 
-// checkVoters fails if the log has no nodes, or not this one. The cluster could never elect a leader.
-func (s *Server) checkVoters() error {
-	voters := s.replica.Status().Voters
-	if len(voters) == 0 {
+// checkMembers fails if the log has no nodes, or only strangers. The cluster could never elect a leader.
+func (s *Server) checkMembers() error {
+	members := s.replica.Members()
+	records, err := s.state.Nodes()
+	isKnown := func(m replica.Member) bool { return m.ID == s.identity.Node || records.Find(m.ID) != nil }
+	switch {
+	case err != nil:
+		return err
+	case s.identity.Joined: // it may have only the first entries yet
+	case len(members) == 0:
 		return incomplete(s.cfg.Dir, "the content of raft/log", changesLost)
-	}
-	if !slices.ContainsFunc(voters, func(v replica.Server) bool { return v.ID == s.identity.Node }) {
+	case !slices.ContainsFunc(members, isKnown):
 		return fmt.Errorf("%w: the log in %s is of node %s, the directory of node %s; restore the directory from one backup",
-			ErrForeign, s.dir("raft"), voters[0].ID, s.identity.Node)
+			ErrForeign, s.dir("raft"), members[0].ID, s.identity.Node)
+	}
+	if s.cfg.Cluster.Peer == "" && (len(members) != 1 || members[0].ID != s.identity.Node) {
+		return errNoPeer
 	}
 	return nil
 }

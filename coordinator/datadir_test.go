@@ -41,7 +41,7 @@ func startRefused(t *testing.T, dir string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	s, err := coordinator.Start(ctx, coordinator.Config{
-		Dir: dir, HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Peer: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		Dir: dir, HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
 	})
 	if err == nil {
 		_ = s.Stop(ctx)

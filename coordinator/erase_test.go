@@ -23,7 +23,7 @@ const eraseEvery = 3 * day
 func TestErasedValues(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		dir := t.TempDir()
-		n := startSimulated(t, dir, func(c *coordinator.Config) { c.SnapshotBytes = 1 }) // one while the job is there
+		n := startSimulated(t, dir, func(c *coordinator.Config) { c.Cluster.SnapshotEvery = 1 }) // one while the job is there
 		paris := n.AddSite("paris")
 		parameter, runID, secret, kept := rand.Text(), rand.Text(), rand.Text(), rand.Text()
 		other := n.Create("trial", "text", kept)

@@ -40,7 +40,7 @@ func onDir(dir string) func(*coordinator.Config) { return func(c *coordinator.Co
 
 func config(dir string) coordinator.Config {
 	return coordinator.Config{
-		Dir: dir, HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Peer: "127.0.0.1:0", Version: "test",
+		Dir: dir, HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Version: "test",
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS}}, Logger: slog.New(slog.DiscardHandler),
 	}
 }
@@ -105,7 +105,7 @@ func TestBadStart(t *testing.T) {
 	}{
 		"http in use":    {func(c *coordinator.Config) { c.HTTP = busy }, []string{"http", "in use", "another consort"}},
 		"sftp in use":    {func(c *coordinator.Config) { c.SFTP = busy }, []string{"sftp", "in use"}},
-		"peer in use":    {func(c *coordinator.Config) { c.Peer = busy }, []string{"peer", "in use"}},
+		"peer in use":    {func(c *coordinator.Config) { c.Cluster.Peer = busy }, []string{"peer", "in use"}},
 		"metrics in use": {func(c *coordinator.Config) { c.Metrics = busy }, []string{"metrics", "in use"}},
 		"no address":     {func(c *coordinator.Config) { c.HTTP = "8080" }, []string{"http", "host:port"}},
 		"half a TLS":     {func(c *coordinator.Config) { c.TLSCert = "x" }, []string{"tls_cert", "tls_key"}},

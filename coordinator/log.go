@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/replica"
+	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 )
@@ -40,7 +41,7 @@ type replicatedLog struct {
 func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*command.Result, error) {
 	if _, hard, err := l.files.LowSpace(); err != nil {
 		return nil, fmt.Errorf("read the free disk space: %w", err)
-	} else if hard && !freesSpace(c) {
+	} else if hard && !freesSpace(c) && !changesNodes(c) {
 		return nil, content.ErrDiskLow
 	}
 	data, err := command.Encode(c)
@@ -65,8 +66,29 @@ func freesSpace(c *command.Command) bool {
 	return false
 }
 
+// changesNodes reports whether a command is needed to start a node, or to replace it by one with a larger disk.
+func changesNodes(c *command.Command) bool {
+	return c.GetSaveNode() != nil || c.GetInviteNode() != nil || c.GetAdmitNode() != nil || c.GetRemoveNode() != nil
+}
+
 // WaitRead returns when this node has applied all changes that were acknowledged before the call.
-func (l *replicatedLog) WaitRead(ctx context.Context) error { return l.replica.WaitRead(ctx) }
+func (l *replicatedLog) WaitRead(ctx context.Context) error {
+	if at, ok := ctx.Value(caughtUpKey{}).(time.Time); ok && time.Since(at) < caughtUpFor {
+		return nil
+	}
+	return l.replica.WaitRead(ctx)
+}
+
+type caughtUpKey struct{}
+
+// caughtUpFor is how long a request needs no further proof. After it, an open page notices that its node is cut off.
+const caughtUpFor = time.Minute
+
+// beginRequest is WaitRead for a whole request. With the returned context WaitRead returns at once: every later state
+// of this node was the current one at some time during the request, and Propose waits for the request's own changes.
+func (l *replicatedLog) beginRequest(ctx context.Context) (context.Context, error) {
+	return context.WithValue(ctx, caughtUpKey{}, time.Now()), l.replica.WaitRead(ctx)
+}
 
 // now returns the cluster's time on the leader, and the time of this machine on other nodes.
 func (l *replicatedLog) now() time.Time {
@@ -94,7 +116,8 @@ func leaderStarted(node string) func(term uint64, now time.Time) []byte {
 	}
 }
 
-// publish gives the state's events to the scheduler and to the hub, which wakes those who wait.
+// publish gives the state's events to the scheduler and to the hub, which wakes those who wait. It also closes the
+// connections of revoked sites.
 func (s *Server) publish(events []state.Event) {
 	s.changes.Add(events)
 	out := make([]watch.Event, len(events))
@@ -102,6 +125,9 @@ func (s *Server) publish(events []state.Event) {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site}
 		if e.Kind == state.JobEvent {
 			out[i].Owner = watch.Owner(e.Owner)
+		}
+		if sftp := s.sftpServer.Load(); e.Kind == state.SiteEvent && sftp != nil && sites.IsRevoked(s.state, e.Site) {
+			sftp.Disconnect(e.Site)
 		}
 	}
 	s.hub.Publish(out)

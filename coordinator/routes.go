@@ -42,7 +42,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 		}),
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
-			Crates: crates, Accounts: s.accounts, Notices: s.notices,
+			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes,
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program,
 		}),
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),

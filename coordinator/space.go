@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,8 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"consort/coordinator/content"
+	"consort/shared/retry"
 )
 
 // ErrDiskFull is returned by Start when there is too little free space in the data folder.
@@ -33,6 +36,19 @@ func checkSpace(dir string) error {
 		if free < startSpace {
 			return fmt.Errorf("%w: %.1f MiB are free in %s, a start needs %d MiB; make room there; no data were changed",
 				ErrDiskFull, float64(free)/(1<<20), path, startSpace>>20)
+		}
+	}
+	return nil
+}
+
+// watchSpace returns an error shortly before the disk is full. A single node stops writing long before. But the other
+// nodes of a cluster continue, and this one would have to store their changes.
+func (s *Server) watchSpace(ctx context.Context) error {
+	for retry.Sleep(ctx, time.Second) == nil {
+		free, _, err := content.FreeSpace(s.dir("state"))
+		if err == nil && free < startSpace/2 && len(s.replica.Others()) > 0 {
+			return fmt.Errorf("%w: %.1f MiB are free in %s; make room there, and start this node again",
+				ErrDiskFull, float64(free)/(1<<20), s.cfg.Dir)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 )
 
 func newCoordinatorCommand() *cobra.Command {
-	var path, level, format string
+	var path, join, level, format string
 	cmd := &cobra.Command{
 		Use:   "coordinator",
 		Short: "Run the server of a federation",
@@ -26,21 +26,29 @@ results. Its configuration is coordinator.toml; docs/coordinator.md describes ev
 When the server is ready, it prints a line that begins with "ready" on standard output. Ctrl-C and SIGTERM stop it
 within five seconds; jobs at the sites continue.
 
+The first coordinator is a cluster of one. Further ones join it with --join; see docs/operating.md. They are ready when
+they have caught up, and while most of the coordinators run.
+
 Invite sites with "consort site add". Each of them runs consort-agent.`,
-		Example: `  consort coordinator --config /etc/consort/coordinator.toml`,
-		Args:    cobra.NoArgs,
+		Example: `  consort coordinator --config /etc/consort/coordinator.toml
+  consort coordinator --config /etc/consort/coordinator.toml --join TOKEN`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runCoordinator(cmd.Context(), path, level, format, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			if join == "" && cmd.Flags().Changed("join") { // a script has lost its token
+				return errors.New(`--join: the token is empty; get one with "consort cluster invite -q"`)
+			}
+			return runCoordinator(cmd.Context(), path, join, level, format, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", "configuration `file`, coordinator.toml (required)")
+	cmd.Flags().StringVar(&join, "join", "", "`token` from \"consort cluster invite\"; needed only at the first start")
 	cmd.Flags().StringVar(&level, "log-level", "info", "debug, info, warn or error")
 	cmd.Flags().StringVar(&format, "log-format", "json", "json or text")
 	_ = cmd.MarkFlagRequired("config")
 	return cmd
 }
 
-func runCoordinator(ctx context.Context, path, level, format string, out, messages io.Writer) error {
+func runCoordinator(ctx context.Context, path, join, level, format string, out, messages io.Writer) error {
 	logger, err := newLogger(messages, format, level)
 	if err != nil {
 		return err
@@ -50,7 +58,7 @@ func runCoordinator(ctx context.Context, path, level, format string, out, messag
 		return err
 	}
 	cfg := coordinator.Config{
-		Dir: file.Data, HTTP: file.HTTP, SFTP: file.SFTP, Peer: file.Peer, Metrics: file.Metrics,
+		Dir: file.Data, HTTP: file.HTTP, SFTP: file.SFTP, Metrics: file.Metrics, Cluster: file.Cluster, Join: join,
 		PublicURL: file.PublicURL, Proxies: file.Proxies, PublicSFTP: file.PublicSFTP,
 		TLSCert: file.TLSCert, TLSKey: file.TLSKey,
 		Mail: file.MailConfig(), Webhooks: notify.Webhooks{Allowed: file.WebhookNetworks},

@@ -59,7 +59,7 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 	flags.StringVar(&f.data, "data", "", "data `folder` (default: consort/dev below $XDG_STATE_HOME or ~/.local/state)")
 	flags.StringVar(&f.http, "http", "127.0.0.1:8080", "`address` of the HTTP API; port 0 takes any free one")
 	flags.StringVar(&f.sftp, "sftp", "127.0.0.1:2222", "`address` of the SFTP server that receives the results")
-	flags.StringVar(&f.peer, "peer", "127.0.0.1:0", "`address` for other coordinators")
+	flags.StringVar(&f.peer, "peer", "", "`address` for other coordinators")
 	flags.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`address` of /metrics, /healthz and /readyz")
 	flags.StringArrayVar(&f.definitions, "definitions", nil, "`folder` with more job definitions; repeatable")
 	flags.StringVar(&f.token, "token", "", "require this bearer `token` from every client")
@@ -108,7 +108,7 @@ func ignoreStop(ctx context.Context, err error) error {
 // devConfig makes the coordinator's configuration and returns the data folder. Flags override the file of --config.
 func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir string, err error) {
 	cfg = coordinator.Config{
-		HTTP: f.http, SFTP: f.sftp, Peer: f.peer, Metrics: f.metrics, LocalOnly: true,
+		HTTP: f.http, SFTP: f.sftp, Metrics: f.metrics, LocalOnly: true, Cluster: coordinator.ClusterConfig{Peer: f.peer},
 		Definitions: []definitions.Folder{exampleFolder()}, Version: telemetry.Version().Version, Logger: logger,
 		Auth:     auth.Config{Anonymous: true, AnonymousOperator: true},
 		Webhooks: notify.Webhooks{Local: true},

@@ -74,10 +74,10 @@ var layers = [][]string{
 	{"coordinator/attempts"},
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
-		"coordinator/notify"},
+		"coordinator/notify", "coordinator/cluster"},
 	{"coordinator/uploads", "coordinator/auth", "coordinator/openid"},
 	{"coordinator/content"},
-	{"coordinator/replica"},
+	{"coordinator/replica", "coordinator/member"},
 	{"coordinator/state"},
 	{"coordinator/command"},
 	{"coordinator/peer", "coordinator/watch", "coordinator/pki", "coordinator/agentfile", "coordinator/state/badgerfiles",

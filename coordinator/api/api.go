@@ -43,6 +43,9 @@ type Config struct {
 	Logger *slog.Logger
 	// Ready returns why the node cannot serve, or nil. /readyz shows it. Default: always nil.
 	Ready func() error
+	// CatchUp waits until the node has all changes that were acknowledged, and returns the context for the request.
+	// Default: it does not wait.
+	CatchUp func(context.Context) (context.Context, error)
 	// Notice returns a message for the operator of a node that is ready, or "". /readyz shows it. Default: always "".
 	Notice func() string
 	// Registerer registers the metrics. Default: they are not published.
@@ -149,7 +152,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Use(s.handleRequest, s.checkProtocol, s.prepareAnswer)
 	s.app.Get("/healthz", health(func() error { return nil }, func() string { return "" }))
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
-	s.app.Use(s.authenticate, s.refuseCrossOrigin)
+	s.app.Use(s.catchUp, s.authenticate, s.refuseCrossOrigin)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/ids"
 	"consort/shared/telemetry"
+	"consort/shared/userapi"
 )
 
 const requestIDHeader = "X-Request-Id"
@@ -174,6 +176,27 @@ func host(c *fiber.Ctx) string {
 
 // sitesPrefix is the path of the API for agents. Package sites checks their tokens.
 const sitesPrefix = "/sites/v1/"
+
+// statusPath is the status of the cluster. Operators need it most when there is no leader.
+const statusPath = userapi.APIPrefix + "/cluster"
+
+// catchUp makes the whole request linearizable, with its tokens, rights and definitions.
+func (s *Server) catchUp(c *fiber.Ctx) error {
+	switch {
+	case s.cfg.CatchUp == nil, strings.HasPrefix(c.Path(), "/static/"), c.Path() == "/availability":
+	case c.Path() == statusPath:
+		ctx, cancel := context.WithTimeout(c.UserContext(), time.Second)
+		_, _ = s.cfg.CatchUp(ctx)
+		cancel()
+	default:
+		ctx, err := s.cfg.CatchUp(c.UserContext())
+		if err != nil {
+			return err
+		}
+		c.SetUserContext(ctx)
+	}
+	return c.Next()
+}
 
 // authenticate sets the principal of the request.
 func (s *Server) authenticate(c *fiber.Ctx) error {

@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/replica"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/uploads"
@@ -34,6 +35,7 @@ import (
 type State interface {
 	View(func(*state.View) error) error
 	OpenAttempts(site string) []state.OpenAttempt
+	WaitChecked(context.Context) error
 }
 
 // Specs reads what a job was asked to do.
@@ -60,6 +62,7 @@ type Uploads interface {
 // Config is the configuration of a Service.
 type Config struct {
 	Log         command.Log
+	Replica     *replica.Replica // polls and confirmations go to its leader
 	State       State
 	Specs       Specs
 	Files       Files
@@ -83,7 +86,9 @@ type Config struct {
 
 // Service is safe for concurrent use.
 type Service struct {
-	cfg Config
+	cfg     Config
+	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
+	confirm func(context.Context, confirmation) (*siteapi.ConfirmResponse, error)
 
 	mu          sync.Mutex
 	unconfirmed map[siteapi.AttemptRef]*unconfirmed // leases that this leader granted
@@ -98,7 +103,10 @@ func New(cfg Config) *Service {
 		cfg.Overrun = 5 * time.Minute
 	}
 	cfg.SilenceLimits = cfg.SilenceLimits.WithDefaults()
-	return &Service{cfg: cfg, unconfirmed: map[siteapi.AttemptRef]*unconfirmed{}}
+	s := &Service{cfg: cfg, unconfirmed: map[siteapi.AttemptRef]*unconfirmed{}}
+	s.poll = replica.AtLeader(cfg.Replica, "attempts/poll", s.pollAsLeader)
+	s.confirm = replica.AtLeader(cfg.Replica, "attempts/confirm", s.confirmAsLeader)
+	return s
 }
 
 // BeginTerm is called when this node becomes the leader. Leases of earlier leaders count as confirmed.
@@ -106,6 +114,7 @@ func (s *Service) BeginTerm() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.unconfirmed)
+	s.cfg.Live.dropWhere(func(stream, *tail) bool { return true }) // parts went to other leaders
 }
 
 // Attempt names an attempt and the site that sends the request.

@@ -93,6 +93,16 @@ func (s *Service) isUnconfirmed(ref siteapi.AttemptRef) bool {
 func (s *Service) Confirm(
 	ctx context.Context, site string, r siteapi.ConfirmRequest,
 ) (*siteapi.ConfirmResponse, error) {
+	return s.confirm(ctx, confirmation{site, r})
+}
+
+type confirmation struct {
+	Site    string
+	Request siteapi.ConfirmRequest
+}
+
+func (s *Service) confirmAsLeader(ctx context.Context, c confirmation) (*siteapi.ConfirmResponse, error) {
+	site, r := c.Site, c.Request
 	if err := s.cfg.Presence.CheckAgent(site, r.Boot); err != nil {
 		return nil, err
 	}
@@ -100,7 +110,7 @@ func (s *Service) Confirm(
 	if err := s.cfg.Presence.CheckAgent(site, r.Boot); err != nil { // replaced between the two: the new agent adopts them
 		return nil, err
 	}
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+	if err := s.proveLeadership(ctx); err != nil {
 		return nil, err
 	}
 	open := map[siteapi.AttemptRef]bool{}
@@ -115,6 +125,14 @@ func (s *Service) Confirm(
 		}
 	}
 	return answer, nil
+}
+
+// proveLeadership returns nil if this node still leads, and its state is complete and checked.
+func (s *Service) proveLeadership(ctx context.Context) error {
+	if err := s.cfg.State.WaitChecked(ctx); err != nil {
+		return err
+	}
+	return s.cfg.Replica.WaitRead(ctx) // Log would accept the proof from the begin of the request
 }
 
 // markConfirmed marks leases as confirmed, and returns them without those that are being taken back.

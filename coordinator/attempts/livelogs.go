@@ -2,6 +2,8 @@ package attempts
 
 import (
 	"bytes"
+	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,11 +26,16 @@ type stream struct {
 	name    string
 }
 
-// LiveLogs keeps the last bytes of the logs of running attempts, in memory only. The log that is stored at the end
-// replaces them. It also knows which logs have a reader, because sites send only those.
+// LiveLogs keeps the last bytes of the logs of running attempts, in the leader's memory. The log that is stored at the
+// end replaces them. It also knows which logs have a reader, because sites send only those.
 type LiveLogs struct {
-	hub *watch.Hub
-	now func() time.Time
+	hub   *watch.Hub
+	now   func() time.Time
+	grown *watch.Changes // by job
+
+	// See Share.
+	readAtLeader func(context.Context, LiveRead) (Tail, error)
+	addAtLeader  func(context.Context, liveChunk) (siteapi.LiveLogAnswer, error)
 
 	mu    sync.Mutex
 	tails map[stream]*tail
@@ -41,13 +48,14 @@ type tail struct {
 	end      int64     // offset in the stream of the end of data
 	start    int64     // offset of the first byte that was received since the last gap
 	lines    int64     // line feeds from start to data, which are not kept any more
+	received bool      // the site has sent a chunk
 	followed time.Time // until when the stream has a reader
 	used     time.Time // when it was last read or written
 }
 
 // NewLiveLogs returns an empty LiveLogs.
 func NewLiveLogs(hub *watch.Hub, now func() time.Time) *LiveLogs {
-	return &LiveLogs{hub: hub, now: now, tails: map[stream]*tail{}}
+	return &LiveLogs{hub: hub, now: now, grown: watch.NewChanges(), tails: map[stream]*tail{}}
 }
 
 // tail returns the tail of a stream. A new one replaces those that are idle. The caller holds mu.
@@ -57,7 +65,7 @@ func (l *LiveLogs) tail(k stream, site string) *tail {
 	if t == nil {
 		for other, idle := range l.tails {
 			if now.Sub(idle.used) > idleAfter {
-				delete(l.tails, other)
+				l.drop(other)
 			}
 		}
 		t = &tail{site: site}
@@ -67,8 +75,8 @@ func (l *LiveLogs) tail(k stream, site string) *tail {
 	return t
 }
 
-// Follow marks a stream as being read, and wakes its site if it was not.
-func (l *LiveLogs) Follow(attempt siteapi.AttemptRef, name, site string) {
+// follow marks a stream as being read, and wakes its site if it was not.
+func (l *LiveLogs) follow(attempt siteapi.AttemptRef, name, site string) {
 	l.mu.Lock()
 	t := l.tail(stream{attempt, name}, site)
 	begins := t.used.After(t.followed)
@@ -99,6 +107,12 @@ func (l *LiveLogs) followed(site string) []siteapi.AttemptRef {
 func (l *LiveLogs) add(k stream, site string, offset int64, chunk []byte) siteapi.LiveLogAnswer {
 	l.mu.Lock()
 	t := l.tail(k, site)
+	isFirst := !t.received
+	t.received = true
+	if isFirst && offset > 0 { // an earlier leader may have got the chunks before
+		l.mu.Unlock()
+		return siteapi.LiveLogAnswer{Next: siteapi.LiveLogAgain, Watching: true}
+	}
 	if offset > t.end {
 		t.data, t.end, t.start, t.lines = nil, offset, offset, 0
 	}
@@ -112,54 +126,62 @@ func (l *LiveLogs) add(k stream, site string, offset int64, chunk []byte) siteap
 	}
 	answer := siteapi.LiveLogAnswer{Next: t.end, Watching: t.used.Before(t.followed)}
 	l.mu.Unlock()
+	l.grown.Mark(k.attempt.Job)
 	l.hub.Publish([]watch.Event{{Job: k.attempt.Job}})
 	return answer
 }
 
-// Read returns at most limit bytes of a stream: from the offset asked for, or from the first one that is still kept.
-func (l *LiveLogs) Read(
-	attempt siteapi.AttemptRef, name string, offset int64, limit int,
-) (data []byte, from, first int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t := l.tails[stream{attempt, name}]
-	if t == nil {
-		return nil, offset, 0
-	}
-	first = t.end - int64(len(t.data))
-	from = max(offset, first)
-	if from >= t.end {
-		return nil, min(from, max(t.end, offset)), first
-	}
-	rest := t.data[from-first:]
-	return append([]byte(nil), rest[:min(len(rest), limit)]...), from, first
+// LiveRead asks for a piece of a stream.
+type LiveRead struct {
+	Attempt siteapi.AttemptRef
+	Name    string
+	Site    string // which is asked to send the stream; empty if the attempt has ended
+	Offset  int64
 }
 
-// Tail is what is kept of a stream.
+// Tail is what is kept of a stream, from an offset on.
 type Tail struct {
-	Data []byte
-	// Lines is the number of lines before Data. They are counted from offset Start, where the site began to send.
+	Data  []byte
+	From  int64 // offset of Data: the one asked for, or First
+	First int64 // offset of the first byte that is kept
+	// Lines is the number of lines before First. They are counted from offset Start, where the site began to send.
 	Lines, Start int64
 }
 
-// Tail returns all that is kept of a stream.
-func (l *LiveLogs) Tail(attempt siteapi.AttemptRef, name string) Tail {
+func (l *LiveLogs) read(r LiveRead) Tail {
+	if r.Site != "" {
+		l.follow(r.Attempt, r.Name, r.Site)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.tails[stream{attempt, name}]
+	t := l.tails[stream{r.Attempt, r.Name}]
 	if t == nil {
-		return Tail{}
+		return Tail{From: r.Offset}
 	}
-	return Tail{Data: bytes.Clone(t.data), Lines: t.lines, Start: t.start}
+	first := t.end - int64(len(t.data))
+	from := max(r.Offset, first)
+	return Tail{Data: bytes.Clone(t.data[min(from, t.end)-first:]), From: from, First: first, Lines: t.lines, Start: t.start}
 }
 
-// Drop removes the streams of a job's attempts up to epoch.
-func (l *LiveLogs) Drop(job string, epoch uint64) {
+// forget removes the streams of attempts that have ended at a site.
+func (l *LiveLogs) forget(site string, ended []siteapi.AttemptRef) {
+	if len(ended) > 0 {
+		l.dropWhere(func(k stream, t *tail) bool { return t.site == site && slices.Contains(ended, k.attempt) })
+	}
+}
+
+func (l *LiveLogs) dropWhere(match func(stream, *tail) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k := range l.tails {
-		if k.attempt.Job == job && k.attempt.Epoch <= epoch {
-			delete(l.tails, k)
+	for k, t := range l.tails {
+		if match(k, t) {
+			l.drop(k)
 		}
 	}
+}
+
+// drop removes a stream. The caller holds mu.
+func (l *LiveLogs) drop(k stream) {
+	delete(l.tails, k)
+	l.grown.Forget(k.attempt.Job)
 }

@@ -16,12 +16,12 @@ func TestIdleStreamsAreDropped(t *testing.T) {
 	l.add(stream{lost, "stdout"}, "meudon", 0, []byte("lost"))
 	now = now.Add(idleAfter / 2)
 	l.add(stream{siteapi.AttemptRef{Job: "j2", Epoch: 1}, "stdout"}, "meudon", 0, []byte("x"))
-	if data, _, _ := l.Read(lost, "stdout", 0, 10); string(data) != "lost" {
+	if data := l.read(LiveRead{Attempt: lost, Name: "stdout"}).Data; string(data) != "lost" {
 		t.Errorf("kept %q while it can still be read", data)
 	}
 	now = now.Add(idleAfter/2 + time.Second)
 	l.add(stream{siteapi.AttemptRef{Job: "j3", Epoch: 1}, "stdout"}, "meudon", 0, []byte("x"))
-	if data, _, _ := l.Read(lost, "stdout", 0, 10); data != nil {
+	if data := l.read(LiveRead{Attempt: lost, Name: "stdout"}).Data; data != nil {
 		t.Errorf("still keeps %q", data)
 	}
 	if len(l.tails) != 2 {
@@ -40,7 +40,8 @@ func TestLiveLogsAreBounded(t *testing.T) {
 			t.Fatalf("chunk %d: next is %d", i, answer.Next)
 		}
 	}
-	data, from, first := l.Read(attempt, "stdout", 0, 10)
+	tail := l.read(LiveRead{Attempt: attempt, Name: "stdout"})
+	data, from, first := tail.Data[:10], tail.From, tail.First
 	if want := int64(8*len(chunk) - maxLive); from != want || first != want || string(data) != "0123456789" {
 		t.Errorf("from %d, first %d, %q", from, first, data)
 	}
@@ -54,12 +55,12 @@ func TestLinesAreCounted(t *testing.T) {
 	l.add(stream{attempt, "stdout"}, "meudon", 0, lines)
 	l.add(stream{attempt, "stdout"}, "meudon", maxLive, []byte("a\nb\n"))
 	l.add(stream{attempt, "stdout"}, "meudon", maxLive+4, []byte("0123456\nlast"))
-	if tail := l.Tail(attempt, "stdout"); tail.Lines != 2 || tail.Start != 0 || len(tail.Data) != maxLive {
+	if tail := l.read(LiveRead{Attempt: attempt, Name: "stdout"}); tail.Lines != 2 || tail.Start != 0 || len(tail.Data) != maxLive {
 		t.Errorf("%d lines before the %d bytes that are kept, counted from %d", tail.Lines, len(tail.Data), tail.Start)
 	}
 
 	l.add(stream{attempt, "stdout"}, "meudon", 5*maxLive, []byte("after a gap"))
-	if tail := l.Tail(attempt, "stdout"); tail.Lines != 0 || tail.Start != 5*maxLive || string(tail.Data) != "after a gap" {
+	if tail := l.read(LiveRead{Attempt: attempt, Name: "stdout"}); tail.Lines != 0 || tail.Start != 5*maxLive || string(tail.Data) != "after a gap" {
 		t.Errorf("after a gap: %d lines, start %d, %q", tail.Lines, tail.Start, tail.Data)
 	}
 }

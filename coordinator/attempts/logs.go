@@ -51,7 +51,7 @@ func (s *Service) StoreLiveLog(
 	if _, _, err := s.openAttempt(ctx, a); err != nil {
 		return siteapi.LiveLogAnswer{}, err
 	}
-	return s.cfg.Live.add(stream{siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}, name}, a.Site, offset, chunk), nil
+	return s.cfg.Live.addAtLeader(ctx, liveChunk{a, name, offset, chunk})
 }
 
 // CheckStream fails with ErrNotFound unless name is that of standard output or standard error.

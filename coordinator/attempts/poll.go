@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/coordinator/replica"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
@@ -17,12 +18,34 @@ import (
 // that it does not have, attempts to cancel, attempts to forget. If there is none, the site's free room becomes an
 // offer to the scheduler, and the poll waits for news, at most as long as the request allows.
 func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) (*siteapi.PollResponse, error) {
-	sub := s.cfg.Hub.Subscribe(watch.Site(site))
-	defer sub.Close()
-	if err := s.cfg.Presence.StorePoll(site, r); err != nil {
+	ctx, cancel := s.cfg.Hub.UntilClosed(ctx)
+	defer cancel()
+	answer, err := s.poll(ctx, sitePoll{site, r, replica.Moment{Time: time.Now()}})
+	if err != nil && s.cfg.Hub.Closed() { // this node stops
+		answer, err = &siteapi.PollResponse{Time: s.cfg.Now()}, nil
+	}
+	if err != nil {
 		return nil, err
 	}
-	timer := time.NewTimer(min(time.Duration(r.Wait)*time.Second, siteapi.MaxPollWait))
+	answer.SFTP = s.cfg.SFTP()
+	return answer, nil
+}
+
+// sitePoll is a poll on its way to the leader. After a change of leader, it waits at the new one for the rest of its time.
+type sitePoll struct {
+	Site    string
+	Request siteapi.PollRequest
+	Arrived replica.Moment
+}
+
+func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollResponse, error) {
+	site, r := p.Site, p.Request
+	sub := s.cfg.Hub.Subscribe(watch.Site(site))
+	defer sub.Close()
+	if err := s.cfg.Presence.StorePoll(site, r, p.Arrived.Time); err != nil {
+		return nil, err
+	}
+	timer := time.NewTimer(min(time.Duration(r.Wait)*time.Second, siteapi.MaxPollWait) - time.Since(p.Arrived.Time))
 	defer timer.Stop()
 
 	for offered := false; ; {
@@ -50,9 +73,6 @@ func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) 
 		case <-timer.C:
 			return answer, nil
 		case <-sub.C():
-			if sub.Closed() {
-				return answer, nil
-			}
 		}
 	}
 }
@@ -86,10 +106,10 @@ func listedAttempts(r *siteapi.PollRequest) map[siteapi.AttemptRef]siteapi.Attem
 
 // compare returns the difference between the attempts that the site lists and the state.
 func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollRequest) (*siteapi.PollResponse, error) {
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+	if err := s.proveLeadership(ctx); err != nil {
 		return nil, err
 	}
-	answer := &siteapi.PollResponse{Watch: s.cfg.Live.followed(site), SFTP: s.cfg.SFTP(), Time: s.cfg.Now()}
+	answer := &siteapi.PollResponse{Watch: s.cfg.Live.followed(site), Time: s.cfg.Now()}
 	listed := listedAttempts(r)
 
 	for _, a := range s.cfg.State.OpenAttempts(site) {
@@ -118,6 +138,7 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Forget = append(answer.Forget, ref)
 		}
 	}
+	s.cfg.Live.forget(site, answer.Forget)
 	return answer, nil
 }
 

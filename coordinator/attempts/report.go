@@ -93,7 +93,6 @@ func (s *Service) Close(ctx context.Context, a Attempt, r siteapi.CloseRequest) 
 
 // discardLeftovers drops what only an open attempt needs. What remains after an error is removed by housekeeping.
 func (s *Service) discardLeftovers(ctx context.Context, a Attempt) {
-	s.cfg.Live.Drop(a.Job, a.Epoch)
 	if err := s.cfg.Uploads.Discard(ctx, a.Job, a.Epoch); err != nil {
 		s.cfg.Logger.Warn("discard uploads of a closed attempt", "job", a.Job, "epoch", a.Epoch, "error", err)
 	}

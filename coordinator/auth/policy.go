@@ -34,6 +34,8 @@ const (
 	ManageTokens                   // User: list, add and revoke the user's tokens
 	SetWebhook                     // User: choose where the user gets notices of jobs
 	PutJobFirst                    // Cluster: put a job before the jobs of all owners
+	ReadCluster                    // Cluster: the status of the coordinators
+	ManageCluster                  // Cluster: add and remove coordinators, get their keys and all data
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -41,10 +43,11 @@ const (
 var scopes = map[string][]Action{
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
+		ReadCluster,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -126,7 +129,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return auditor || g.isListed(p, user, o)
 	case ListJobs, ReadSites:
 		return allowed
-	case ListAllJobs, ReadAccounts:
+	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:
 		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user))

@@ -3,6 +3,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -35,17 +36,29 @@ func Encode(c *Command) ([]byte, error) {
 	return data, nil
 }
 
-// Decode reads a command. It fails with ErrUnknown when the body is missing or of a kind that this version
-// does not know.
+// Decode reads a command. It fails with ErrUnknown when the body is missing, or when this version does not know its
+// kind, one of its fields, or the feature level that it sets.
 func Decode(data []byte) (*Command, error) {
 	c := new(Command)
-	if err := proto.Unmarshal(data, c); err != nil {
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, c); err != nil {
 		return nil, fmt.Errorf("decode command: %w", err)
 	}
-	if c.Body == nil {
+	if c.Body == nil || c.NeededLevel() > KnownLevel || hasUnknownFields(data, c) {
 		return nil, ErrUnknown
 	}
+	if err := cmp.Or(c.GetRaiseLevel(), c.GetCreateCluster().GetLevel()).Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnknown, err)
+	}
 	return c, nil
+}
+
+// hasUnknownFields reports whether data has more than the known fields, at any depth.
+func hasUnknownFields(data []byte, known *Command) bool {
+	if proto.Size(known) == len(data) {
+		return false
+	}
+	all := new(Command) // a known field can also be there twice
+	return proto.Unmarshal(data, all) != nil || !proto.Equal(all, known)
 }
 
 // Stamp returns the encoded command with its time set to now. Only a leader stamps. It appends the field

@@ -30,6 +30,8 @@ var (
 	ErrKeyConflict = errors.New("this idempotency key was used for another request")
 	// ErrStale is returned to a site whose attempt is not the job's current one any more.
 	ErrStale = errors.New("the attempt is not current any more")
+	// ErrChanged is returned if a job was changed through another node meanwhile. Read it again.
+	ErrChanged = errors.New("the job has changed")
 	// ErrOverLimit is returned if the owner of a job has as many jobs or stored bytes as the operator allows.
 	ErrOverLimit = errors.New("over your limit")
 	// ErrClosed is returned for a new job of a definition that takes none at present.
@@ -60,6 +62,8 @@ func (r *Result) Err() error {
 		err = ErrInvalid
 	case Result_OVER_LIMIT:
 		err = ErrOverLimit
+	case Result_CHANGED:
+		err = ErrChanged
 	case Result_CLOSED:
 		err = ErrClosed
 	default:

@@ -31,18 +31,17 @@ const (
 // Node is a coordinator in the process of the test. Its definitions are the examples.
 type Node struct {
 	*coordinator.Server
+	Config coordinator.Config
 	URL    string // without a trailing slash
 	Client *http.Client
 	t      testing.TB
 }
 
-// New starts a coordinator with an empty data folder, and stops it at the end of the test. Anonymous callers can
-// create jobs.
-func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
-	t.Helper()
+// NewConfig returns the configuration of a coordinator with an empty data folder. Anonymous callers can create jobs.
+func NewConfig(t testing.TB, change ...func(*coordinator.Config)) coordinator.Config {
 	cfg := coordinator.Config{
 		Dir:  t.TempDir(),
-		HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0", Peer: "127.0.0.1:0",
+		HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0",
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS}},
 		Auth: auth.Config{Anonymous: true, Tokens: []auth.Token{
 			{Name: "alice", SHA256: auth.HashToken(Alice)},
@@ -57,7 +56,13 @@ func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
 	for _, c := range change {
 		c(&cfg)
 	}
+	return cfg
+}
 
+// New starts a coordinator with NewConfig, and stops it at the end of the test.
+func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
+	t.Helper()
+	cfg := NewConfig(t, change...)
 	server, err := coordinator.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatalf("start a coordinator: %v", err)
@@ -65,7 +70,7 @@ func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
 
 	transport := &http.Transport{MaxIdleConnsPerHost: 64, DialContext: memory.dial}
 	n := &Node{
-		Server: server, URL: "http://" + server.Addresses().HTTP, t: t,
+		Server: server, Config: cfg, URL: "http://" + server.Addresses().HTTP, t: t,
 		Client: &http.Client{
 			Transport: transport, Timeout: 2 * time.Minute,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

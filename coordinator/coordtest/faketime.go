@@ -39,7 +39,7 @@ func startClock(t *testing.T) {
 var clock sync.Once
 
 // InMemory is an option of New. The coordinator uses a network in memory.
-func InMemory(c *coordinator.Config) { c.Listen = memory.listen }
+func InMemory(c *coordinator.Config) { c.Listen, c.Dial = memory.listen, memory.dial }
 
 // memory is a network in memory.
 var memory = &network{listeners: map[string]*listener{}}
@@ -55,8 +55,8 @@ func (n *network) listen(_, _ string) (net.Listener, error) {
 	defer n.mu.Unlock()
 	n.last++
 	l := &listener{
-		network: n, address: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: n.last},
-		accept: make(chan net.Conn), closed: make(chan struct{}),
+		address: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: n.last},
+		accept:  make(chan net.Conn), closed: make(chan struct{}),
 	}
 	n.listeners[l.address.String()] = l
 	return l, nil
@@ -67,7 +67,7 @@ func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, err
 	n.mu.Lock()
 	l := n.listeners[address]
 	n.mu.Unlock()
-	if l == nil {
+	if l == nil { // a closed listener stays, and refuses
 		return new(net.Dialer).DialContext(ctx, kind, address)
 	}
 	client, server := connect()
@@ -82,7 +82,6 @@ func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, err
 }
 
 type listener struct {
-	network *network
 	address net.Addr
 	accept  chan net.Conn
 	once    sync.Once
@@ -101,12 +100,7 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 func (l *listener) Close() error {
-	l.once.Do(func() {
-		l.network.mu.Lock()
-		defer l.network.mu.Unlock()
-		delete(l.network.listeners, l.address.String())
-		close(l.closed)
-	})
+	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 

@@ -130,7 +130,16 @@ func (s *Service) mayChange(ctx context.Context, p auth.Principal, list, id stri
 func (s *Service) Update(
 	ctx context.Context, p auth.Principal, list, id string, r Request,
 ) (retracted []string, err error) {
-	defer s.updates.lock(id)() // setParameters depends on what was read here
+	defer s.updates.lock(id)() // so that at most one update for each node is repeated
+	for {
+		if retracted, err = s.updateOnce(ctx, p, list, id, r); !errors.Is(err, command.ErrChanged) {
+			return retracted, err
+		}
+	}
+}
+
+// updateOnce merges the request with the job's values. It fails with ErrChanged if another node was faster.
+func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id string, r Request) ([]string, error) {
 	j, err := s.get(ctx, p, auth.ChangeJob, list, id)
 	if err != nil {
 		return nil, err
@@ -139,7 +148,7 @@ func (s *Service) Update(
 	if err != nil {
 		return nil, err
 	}
-	body := &command.UpdateJob{Id: id, SetInputs: checked.namedInputs(r), Label: r.Label}
+	body := &command.UpdateJob{Id: id, ReadVersion: j.Version, SetInputs: checked.namedInputs(r), Label: r.Label}
 	if len(checked.parameters) > 0 {
 		set, err := s.encryptSecrets(ctx, checked.parameters)
 		if err != nil {

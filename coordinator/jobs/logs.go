@@ -88,18 +88,24 @@ func (s *Service) readLog(
 		w.Epoch, w.Complete = attempt.Epoch, w.Complete && ended
 		return w, nil
 	}
-	ref := siteapi.AttemptRef{Job: id, Epoch: attempt.Epoch}
-	if j.AttemptOpen {
-		s.cfg.Live.Follow(ref, name, attempt.Site)
+	tail, err := s.liveTail(ctx, j, attempt, name, offset)
+	if err != nil {
+		return nil, err
 	}
-	data, from, first := s.cfg.Live.Read(ref, name, offset, MaxLogWindow)
 	return &LogWindow{
-		Data:     data,
-		From:     from,
-		First:    first,
-		Complete: ended && len(data) == 0,
-		Epoch:    attempt.Epoch,
+		Data: tail.Data, From: tail.From, First: tail.First, Complete: ended && len(tail.Data) == 0, Epoch: attempt.Epoch,
 	}, nil
+}
+
+// liveTail reads a log that is not stored yet. If the attempt is open, its site begins to send the log.
+func (s *Service) liveTail(
+	ctx context.Context, j *state.Job, a *state.Attempt, name string, offset int64,
+) (attempts.Tail, error) {
+	r := attempts.LiveRead{Attempt: siteapi.AttemptRef{Job: j.Id, Epoch: a.Epoch}, Name: name, Offset: offset}
+	if j.AttemptOpen {
+		r.Site = a.Site
+	}
+	return s.cfg.Live.Read(ctx, r)
 }
 
 func (s *Service) newestAttempt(
@@ -186,11 +192,10 @@ func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id, name string
 		return &LogText{Reader: f, file: f, Size: l.Size, Left: max(0, l.FullSize-l.Size)}, nil
 	}
 
-	ref := siteapi.AttemptRef{Job: id, Epoch: attempt.Epoch}
-	if j.AttemptOpen {
-		s.cfg.Live.Follow(ref, name, attempt.Site)
+	tail, err := s.liveTail(ctx, j, attempt, name, 0)
+	if err != nil {
+		return nil, err
 	}
-	tail := s.cfg.Live.Tail(ref, name)
 	return &LogText{
 		Reader: bytes.NewReader(tail.Data), Size: int64(len(tail.Data)), Lines: tail.Lines, Start: tail.Start,
 		Live: j.AttemptOpen,

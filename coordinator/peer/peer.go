@@ -1,9 +1,9 @@
 // Package peer connects the nodes of a cluster. Each node has one port, which requires TLS certificates of both sides.
-// ALPN selects the protocol of a connection: Raft, or calls between nodes. A call is a small request with a name and
-// its answer.
+// ALPN selects the protocol of a connection: Raft, calls, or a stream. A call is a small request with a name and its
+// answer. A stream is a whole connection, for larger data. Only a node that wants to join needs no certificate.
 //
 // The package does not interpret Raft's messages or calls: other packages register handlers. Agents and users do not
-// use this port, and it does not transfer files.
+// use this port.
 package peer
 
 import (
@@ -11,11 +11,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"consort/shared/retry"
@@ -25,6 +27,7 @@ import (
 const (
 	RaftProtocol = "consort-raft/1"
 	CallProtocol = "consort-call/1"
+	JoinProtocol = "consort-join/1" // a stream whose caller has no certificate yet
 )
 
 const (
@@ -40,6 +43,8 @@ type Config struct {
 	Listen string
 	// Open opens the listener. Nil: net.Listen.
 	Open func(network, address string) (net.Listener, error)
+	// Dial connects to other nodes. Nil: DialTCP.
+	Dial Dialer
 	// Advertise is the address at which other nodes reach this one. Empty: the address of the listener, which must then
 	// name a host.
 	Advertise string
@@ -66,6 +71,8 @@ type Port struct {
 
 	mu          sync.Mutex
 	handlers    map[string]Handler
+	streams     map[string]StreamHandler // by protocol
+	locate      func(node string) []string
 	conns       map[*conn]struct{}     // all that Close must close
 	remoteNodes map[string]*remoteNode // by address
 	closed      bool
@@ -78,6 +85,9 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	if cfg.Open == nil {
 		cfg.Open = net.Listen
+	}
+	if cfg.Dial == nil {
+		cfg.Dial = DialTCP
 	}
 	l, err := cfg.Open("tcp", cfg.Listen)
 	if err != nil {
@@ -96,11 +106,14 @@ func Listen(cfg Config) (*Port, error) {
 		cfg: cfg, listener: l, addr: addr,
 		slots:       make(chan struct{}, maxConns),
 		handlers:    make(map[string]Handler),
+		streams:     make(map[string]StreamHandler),
+		locate:      func(string) []string { return nil },
 		conns:       make(map[*conn]struct{}),
 		remoteNodes: make(map[string]*remoteNode),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.raft = &RaftStream{port: p, accepted: make(chan net.Conn), closed: make(chan struct{})}
+	p.raft = &RaftStream{port: p, accepted: make(chan net.Conn)}
+	p.raft.ctx, p.raft.cancel = context.WithCancel(p.ctx)
 	p.wg.Go(p.accept)
 	return p, nil
 }
@@ -153,19 +166,35 @@ func (p *Port) accept() {
 
 // serve authenticates an accepted connection and serves its protocol.
 func (p *Port) serve(raw net.Conn) {
-	c, err := p.handshake(p.ctx, raw, tls.Server, RaftProtocol, CallProtocol)
+	c, err := p.handshake(p.ctx, tls.Server(raw, &tls.Config{GetConfigForClient: p.serverTLS}))
 	if err != nil {
-		if p.ctx.Err() == nil {
+		if p.ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
 			p.cfg.Logger.Warn("refuse a peer's connection", "from", raw.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
 	defer c.Close()
-	if c.protocol == RaftProtocol {
+	switch c.protocol {
+	case RaftProtocol:
 		p.raft.passToAccept(c)
-		return
+	case CallProtocol:
+		p.serveCalls(c)
+	default:
+		p.streamHandler(c.protocol)(p.ctx, c.peer, c)
 	}
-	p.serveCalls(c)
+}
+
+// serverTLS returns the configuration for an accepted connection.
+func (p *Port) serverTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	cfg := p.cfg.TLS.Clone()
+	cfg.NextProtos = []string{RaftProtocol, CallProtocol}
+	if len(hello.SupportedProtos) == 1 && p.streamHandler(hello.SupportedProtos[0]) != nil {
+		cfg.NextProtos = hello.SupportedProtos
+	}
+	if cfg.NextProtos[0] == JoinProtocol {
+		cfg.ClientAuth, cfg.VerifyConnection = tls.NoClientCert, nil
+	}
+	return cfg, nil
 }
 
 // conn is an authenticated connection that its port can close.
@@ -193,13 +222,10 @@ func (c *conn) Close() error {
 }
 
 // handshake makes the TLS handshake and checks which node is at the other end. After an error the connection is closed.
-func (p *Port) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn,
-	protocols ...string) (*conn, error) {
-	cfg := p.cfg.TLS.Clone()
-	cfg.NextProtos = protocols
-	c := &conn{Conn: side(raw, cfg), port: p, done: make(chan struct{})}
+func (p *Port) handshake(ctx context.Context, secure *tls.Conn) (*conn, error) {
+	c := &conn{Conn: secure, port: p, done: make(chan struct{})}
 	if !p.register(c) {
-		raw.Close()
+		secure.NetConn().Close()
 		return nil, ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
@@ -209,6 +235,10 @@ func (p *Port) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
 	state := c.ConnectionState()
+	if state.NegotiatedProtocol == JoinProtocol {
+		c.protocol = JoinProtocol
+		return c, nil
+	}
 	id, err := p.cfg.PeerID(state)
 	if err == nil && state.NegotiatedProtocol == "" {
 		err = errors.New("peer supports no protocol of this port")
@@ -229,18 +259,6 @@ func (p *Port) register(c *conn) bool {
 		p.conns[c] = struct{}{}
 	}
 	return !p.closed
-}
-
-// dial connects to another node.
-func (p *Port) dial(ctx context.Context, addr, protocol string) (*conn, error) {
-	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
-		Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
-	}}
-	raw, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, err
-	}
-	return p.handshake(ctx, raw, tls.Client, protocol)
 }
 
 // address is a host and port; it satisfies net.Addr.

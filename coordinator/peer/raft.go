@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -11,8 +10,8 @@ import (
 type RaftStream struct {
 	port     *Port
 	accepted chan net.Conn
-	closed   chan struct{}
-	once     sync.Once
+	ctx      context.Context // ends when the stream or the port closes
+	cancel   context.CancelFunc
 }
 
 // Raft returns the port's RaftStream, always the same one.
@@ -23,15 +22,14 @@ func (s *RaftStream) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
 		return c, nil
-	case <-s.closed:
-	case <-s.port.ctx.Done():
+	case <-s.ctx.Done():
 	}
 	return nil, net.ErrClosed
 }
 
-// Dial connects to the Raft of the node at addr, "host:port".
+// Dial connects to the Raft of the node at addr.
 func (s *RaftStream) Dial(addr string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(s.port.ctx, timeout)
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
 	c, err := s.port.dial(ctx, addr, RaftProtocol)
 	if err != nil {
@@ -49,7 +47,7 @@ func (s *RaftStream) markAsRaft(c *conn) bool {
 	s.port.mu.Lock()
 	defer s.port.mu.Unlock()
 	select {
-	case <-s.closed:
+	case <-s.ctx.Done():
 		return false
 	default:
 		c.ofRaft = true
@@ -63,7 +61,7 @@ func (s *RaftStream) Addr() net.Addr { return s.port.addr }
 // Close ends Accept and closes Raft's connections. Raft's own transport would leave goroutines that read from them.
 func (s *RaftStream) Close() error {
 	s.port.mu.Lock()
-	s.once.Do(func() { close(s.closed) })
+	s.cancel()
 	var conns []*conn
 	for c := range s.port.conns {
 		if c.ofRaft {
@@ -85,7 +83,6 @@ func (s *RaftStream) passToAccept(c *conn) {
 	select {
 	case s.accepted <- c:
 		<-c.done
-	case <-s.closed:
-	case <-s.port.ctx.Done():
+	case <-s.ctx.Done():
 	}
 }

@@ -92,7 +92,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 		return nil, fmt.Errorf("verify node certificate in %s: %w", dir, err)
 	}
 	return &Identity{name: name, roots: roots,
-		cert: &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}}, nil
+		cert: &tls.Certificate{Certificate: [][]byte{cert.Raw, ca.Raw}, PrivateKey: key, Leaf: cert}}, nil
 }
 
 // PeerTLS returns the TLS configuration for connections between nodes, for the calling and the answering side. Both

@@ -40,8 +40,10 @@ const (
 	authorityLife = 20 * 365 * 24 * time.Hour
 	nodeLife      = 5 * 365 * 24 * time.Hour
 	renewBefore   = 2 * 365 * 24 * time.Hour // a start renews a node's certificate that ends within this time
-	clockSlack    = time.Hour                // certificates are valid from this long ago: a peer's clock may be behind
 )
+
+// validFrom is the begin of all certificates. A node whose clock is behind must reach its peers, to find that out.
+var validFrom = time.Unix(0, 0)
 
 var idPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$`)
 
@@ -124,7 +126,7 @@ func createAuthority(dir, cluster string) (*Authority, error) {
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: cluster, Organization: []string{"Consort cluster authority"}},
-		NotBefore:             time.Now().Add(-clockSlack),
+		NotBefore:             validFrom,
 		NotAfter:              time.Now().Add(authorityLife),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,
@@ -154,7 +156,7 @@ func (a *Authority) issue(n Name, public ed25519.PublicKey) (*x509.Certificate, 
 		Subject:     pkix.Name{CommonName: n.ID, OrganizationalUnit: []string{n.Role}},
 		URIs:        []*url.URL{n.URI()},
 		DNSNames:    []string{serverName(a.cluster)},
-		NotBefore:   time.Now().Add(-clockSlack),
+		NotBefore:   validFrom,
 		NotAfter:    time.Now().Add(nodeLife),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

@@ -40,7 +40,7 @@ func TestForwarding(t *testing.T) {
 		if got := n.machine.commands(); !slices.Equal(got, want) {
 			t.Errorf("%s has %v, want %v", n.id, got, want)
 		}
-		if s := n.replica.Status(); s.LeaderID != leader.id || len(s.Voters) != 3 {
+		if s := n.replica.Status(); s.LeaderID != leader.id || len(n.replica.Members()) != 3 {
 			t.Errorf("%s: status %+v", n.id, s)
 		}
 		if err := n.replica.Ready(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -16,7 +17,7 @@ import (
 
 // FormatVersion is the version of the data folder's layout. It grows with each change after which this program
 // cannot use an older folder, or an older program a new one.
-const FormatVersion = 5
+const FormatVersion = 6
 
 var (
 	// ErrLocked means that another process uses the data folder.
@@ -35,6 +36,7 @@ var (
 type Identity struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
+	Joined  bool   `json:"joined,omitempty"` // the node joined an existing cluster, so it must never begin a new log
 }
 
 // format is the content of a FORMAT file.
@@ -44,7 +46,10 @@ type format struct {
 }
 
 // DirLock is the lock of a data folder.
-type DirLock struct{ lock *os.File }
+type DirLock struct {
+	lock  *os.File
+	isNew bool // the folder was empty
+}
 
 // LockDir locks a data folder until Release or the end of the process. In a new or empty directory it writes a
 // FORMAT file with the identity. An existing one must have the same identity. After an error the directory is
@@ -68,7 +73,15 @@ func LockDir(dir string, id Identity) (*DirLock, error) {
 		lock.Close()
 		return nil, err
 	}
-	return &DirLock{lock}, nil
+	return &DirLock{lock, isUnused(entries)}, nil
+}
+
+// Abandon removes the identity again, if LockDir has written it.
+func (c *DirLock) Abandon() error {
+	if !c.isNew {
+		return nil
+	}
+	return os.Remove(filepath.Join(filepath.Dir(c.lock.Name()), "FORMAT"))
 }
 
 // Release unlocks the directory. It may be called again.
@@ -95,9 +108,10 @@ func openLock(dir string) (*os.File, error) {
 	return nil, fmt.Errorf("lock data folder %s: %w", dir, err)
 }
 
-// isUnused reports whether a directory is empty, except for a lock file of a start that failed early.
+// isUnused reports whether a directory is empty, except for a lock file of a start that failed early, and for what a new
+// file system has.
 func isUnused(entries []os.DirEntry) bool {
-	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "LOCK"
+	return !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "LOCK" && e.Name() != "lost+found" })
 }
 
 // checkFormat checks the identity in the FORMAT file, or writes the file into an unused directory.

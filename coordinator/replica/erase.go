@@ -32,6 +32,9 @@ func (r *Replica) Erase(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		if r.sending.isRecent() { // a follower needs the entries after its copy
+			continue
+		}
 		err := r.takeReference(ctx, 0)
 		if err != nil {
 			return err

@@ -110,7 +110,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 func (f *fsm) Restore(source io.ReadCloser) error {
 	defer source.Close()
 	if err := f.machine.Restore(source); err != nil {
-		return fmt.Errorf("restore state: %w", err)
+		err = fmt.Errorf("restore state: %w", err)
+		f.replica.fail(err) // Raft would continue with a snapshot on disk that the state does not contain
+		return err
 	}
 	applied := lastInState(f.machine)
 	f.received = applied

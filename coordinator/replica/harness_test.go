@@ -135,7 +135,7 @@ type node struct {
 	listen  string
 	tls     *pki.Identity
 	machine *machine
-	voters  func() []Server
+	voters  func() []Member
 	tune    func(*Config)
 
 	port    *peer.Port
@@ -158,10 +158,10 @@ func cluster(t testing.TB, n int) []*node {
 		}
 		nodes = append(nodes, &node{id: id, dir: t.TempDir(), listen: "127.0.0.1:0", tls: tls, machine: new(machine)})
 	}
-	voters := func() []Server {
-		var s []Server
+	voters := func() []Member {
+		var s []Member
 		for _, n := range nodes {
-			s = append(s, Server{n.id, n.listen})
+			s = append(s, Member{ID: n.id, Address: n.listen})
 		}
 		return s
 	}
@@ -189,7 +189,7 @@ func (n *node) openPort(t testing.TB) {
 
 func (n *node) config(t testing.TB) Config {
 	cfg := Config{
-		Dir: n.dir, Identity: Identity{"test", n.id}, Machine: n.machine, Peer: n.port, Bootstrap: n.voters(),
+		Dir: n.dir, Identity: Identity{Cluster: "test", Node: n.id}, Machine: n.machine, Peer: n.port, Bootstrap: n.voters(),
 		LeaderStarted: func(term uint64, now time.Time) []byte { return stamp(fmt.Appendf(nil, "term %d", term), now) },
 		LastTime:      n.machine.lastTime,
 		Stamp:         stamp,

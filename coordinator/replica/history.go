@@ -39,6 +39,24 @@ func (r *Replica) readHistory() (h history, err error) {
 	return h, nil
 }
 
+// finishInstallation removes a log that a snapshot from the leader has replaced. Raft does that as the last step of the
+// installation. After a crash before it, the next entry would not follow the last one of the log.
+func (r *Replica) finishInstallation(h *history) error {
+	if isReference(&h.snapshot) || h.last == 0 || h.first > h.snapshot.Index || r.applied.load() > h.snapshot.Index {
+		return nil
+	}
+	if h.last >= h.snapshot.Index {
+		if entry, err := r.readEntry(h.snapshot.Index); err != nil || entry.Term == h.snapshot.Term {
+			return err
+		}
+	}
+	if err := r.wal.DeleteRange(h.first, h.last); err != nil {
+		return fmt.Errorf("remove the log from before a snapshot: %w", err)
+	}
+	h.first, h.last = 0, 0
+	return nil
+}
+
 // checkHistory checks that log, snapshots and state match. Raft would not notice a missing log: it would give new
 // commands indexes from 1 on, and the state would skip them as already applied.
 func (r *Replica) checkHistory(h history) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,15 +15,37 @@ const establishPause = time.Second
 
 // leadership is one term of this node as the leader. It begins when LeaderStarted is applied.
 type leadership struct {
-	term  uint64
-	clock *clock
+	term    uint64
+	clock   *clock
+	ctx     context.Context // ends with the term
+	working atomic.Bool     // establish has succeeded
+}
+
+type termKey struct{}
+
+// bind returns a context whose commands and reads succeed only in this term. What a leader decided from its memory must
+// not be forwarded to the next one: that may have decided the opposite.
+func (l *leadership) bind(ctx context.Context) context.Context {
+	return context.WithValue(ctx, termKey{}, l)
+}
+
+// boundTerm returns the term to which a context is bound, or nil.
+func boundTerm(ctx context.Context) *leadership {
+	l, _ := ctx.Value(termKey{}).(*leadership)
+	return l
+}
+
+// stillLeads reports whether the term continues, as far as this node knows.
+func (r *Replica) stillLeads(l *leadership) bool {
+	return l.ctx.Err() == nil && r.raft.State() == raft.Leader && r.raft.CurrentTerm() == l.term
 }
 
 // OnLeadership sets the functions that start and stop the work of the leader. It is called once.
 //
 // When this node has become the leader and LeaderStarted is applied, the replica calls establish in a goroutine of its
 // own. establish must return soon, and what it starts must end with its context. When the leadership ends, the replica
-// calls revoke, if establish had succeeded. The next establish begins only after revoke has returned.
+// calls revoke, if establish had succeeded. The next establish begins only after revoke has returned. The context is
+// bound to the term, as that of AtLeader.
 func (r *Replica) OnLeadership(establish func(ctx context.Context, term uint64) error, revoke func()) {
 	r.setHooksOnce.Do(func() {
 		r.establish, r.revoke = establish, revoke
@@ -52,6 +75,7 @@ func (r *Replica) watchLeader() {
 	for {
 		select {
 		case <-changes:
+			r.knownLeader.get(r)
 			r.leaderChanged.send()
 		case <-r.ctx.Done():
 			return
@@ -130,7 +154,9 @@ func (r *Replica) runTerm(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	if r.establishUntilDone(ctx, l.term) {
+	if r.establishUntilDone(l.bind(ctx), l.term) {
+		l.working.Store(true)
+		r.leaderChanged.send()
 		<-ctx.Done()
 		r.leadership.Store(nil) // first refuse commands and reads, then stop the leader's work
 		r.revoke()
@@ -144,7 +170,9 @@ func (r *Replica) proposeLeaderStarted(ctx context.Context) (*leadership, error)
 	r.warnOfClockBehind()
 	for {
 		data := r.cfg.LeaderStarted(term, newClock(r.cfg.WallClock, r.cfg.LastTime()).now())
+		r.appending <- struct{}{} // no command of an earlier term may follow
 		future := r.raft.ApplyLog(raft.Log{Data: data}, r.cfg.Timeout)
+		<-r.appending
 		err := r.callRaft(ctx, future.Error)
 		if err == raft.ErrEnqueueTimeout {
 			continue
@@ -161,7 +189,7 @@ func (r *Replica) proposeLeaderStarted(ctx context.Context) (*leadership, error)
 		return nil, fmt.Errorf("term %d has ended; the current term is %d", term, now)
 	}
 	// The state's last time is now that of the log.
-	return &leadership{term: term, clock: newClock(r.cfg.WallClock, r.cfg.LastTime())}, nil
+	return &leadership{term: term, ctx: ctx, clock: newClock(r.cfg.WallClock, r.cfg.LastTime())}, nil
 }
 
 // warnOfClockBehind logs if the last command has a time in the future. The node leads nevertheless: otherwise one

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,8 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-
-	"consort/coordinator/peer"
 )
 
 const (
@@ -24,8 +21,8 @@ const (
 	entriesCached = 1024
 	// maxBatch is how many entries are sent, or applied, together.
 	maxBatch = 256
-	// restoreAdvice tells the operator what to do when data was lost. A single node has the only copy.
-	restoreAdvice = "restore the whole data folder from one backup"
+	// restoreAdvice tells the operator what to do when data was lost.
+	restoreAdvice = "restore the whole data folder from one backup, or replace the node if the cluster has others"
 )
 
 // Open starts the node's part in the cluster. It first checks that log and snapshots in Dir match the state. If not, it
@@ -45,7 +42,12 @@ func Open(cfg Config) (*Replica, error) {
 		failed:       make(chan struct{}),
 	}
 	r.logSize.due = make(chan struct{}, 1)
-	r.stopRaft = sync.OnceValue(func() error { return r.raft.Shutdown().Error() })
+	r.stopRaft = sync.OnceValue(func() error {
+		stopped := r.raft.Shutdown()
+		r.transport.Close() // Raft waits for its calls, also for those to nodes that do not answer
+		return stopped.Error()
+	})
+	r.commits.changed = make(chan struct{}, 1)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if err := r.openParts(); err != nil {
 		r.cancel()
@@ -68,12 +70,7 @@ func (r *Replica) openParts() (err error) {
 	applied := lastInState(r.cfg.Machine)
 	r.applied.advance(applied)
 	r.fsm = &fsm{replica: r, machine: r.cfg.Machine, applied: applied}
-	r.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: raftStream{r.cfg.Peer.Raft()}, Logger: newHCLog(r.cfg.Logger),
-		MaxPool: 3, Timeout: 10 * time.Second,
-		MaxRPCsInFlight:         1, // with more, a follower whose disk stalled may never catch up
-		MsgpackUseNewTimeFormat: true,
-	})
+	r.transport = newTransport(r)
 	return r.startRaft()
 }
 
@@ -100,6 +97,9 @@ func (r *Replica) startRaft() error {
 	if err != nil {
 		return err
 	}
+	if err := r.finishInstallation(&h); err != nil {
+		return err
+	}
 	if err := r.checkHistory(h); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (r *Replica) startRaft() error {
 
 	r.snapshotting <- struct{}{} // sending a snapshot needs r.raft
 	defer func() { <-r.snapshotting }()
-	r.raft, err = raft.NewRaft(conf, r.fsm, cached, r.wal, snapshotStore{r.snapshots}, snapshotSender{r.transport, r})
+	r.raft, err = raft.NewRaft(conf, r.fsm, cached, r.wal, snapshotStore{r.snapshots}, r.transport)
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
@@ -159,7 +159,7 @@ func (r *Replica) bootstrapNew(conf *raft.Config, logs raft.LogStore) error {
 	}
 	var servers []raft.Server
 	for _, s := range r.cfg.Bootstrap {
-		servers = append(servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
+		servers = append(servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.At())})
 	}
 	err = raft.BootstrapCluster(conf, logs, r.wal, r.snapshots, r.transport, raft.Configuration{Servers: servers})
 	if err != nil {
@@ -172,9 +172,11 @@ func (r *Replica) bootstrapNew(conf *raft.Config, logs raft.LogStore) error {
 func (r *Replica) startLoops(notify <-chan bool) {
 	r.groups.send = r.sendGroup
 	r.sharedReads.run = r.findReadIndex
-	r.otherReads.run = r.readIndexHere
-	r.cfg.Peer.Handle(callPropose, r.handlePropose)
-	r.cfg.Peer.Handle(callReadIndex, r.handleReadIndex)
+	r.cfg.Peer.Handle(callPropose, r.FromMembers(r.handlePropose))
+	r.cfg.Peer.Handle(callReadIndex, r.FromMembers(r.handleReadIndex))
+	r.cfg.Peer.Handle(callTerm, r.handleTerm)
+	r.wg.Go(r.transport.passMessages)
+	r.wg.Go(r.passCommitNews)
 	r.wg.Go(func() { r.watchLeader() })
 	r.wg.Go(func() { r.watchTerms(notify) })
 	r.wg.Go(func() { r.snapshotLoop() })
@@ -197,25 +199,7 @@ func (r *Replica) leaveOnFailure() {
 // electLoneVoter elects the only voter of a cluster at once. It sends itself the message with which a leader makes its
 // successor start an election. Otherwise it would wait for a leader that cannot exist.
 func (r *Replica) electLoneVoter() {
-	voters := r.Status().Voters
-	if len(voters) != 1 || voters[0].ID != r.cfg.Identity.Node {
-		return
+	if self, _ := r.Member(r.cfg.Identity.Node); self.Voter && len(r.otherVoters()) == 0 {
+		r.transport.deliver(&raft.TimeoutNowRequest{RPCHeader: headerFrom(self.At())})
 	}
-	self := raft.ServerID(r.cfg.Identity.Node)
-	addr := r.transport.LocalAddr()
-	request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax,
-		ID:              []byte(self),
-		Addr:            r.transport.EncodePeer(self, addr),
-	}}
-	if err := r.transport.TimeoutNow(self, addr, &request, new(raft.TimeoutNowResponse)); err != nil {
-		r.cfg.Logger.Debug("the election begins only after the time-out", "error", err)
-	}
-}
-
-// raftStream adapts the port's stream to the types of Raft's transport.
-type raftStream struct{ *peer.RaftStream }
-
-func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.RaftStream.Dial(string(addr), timeout)
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -17,14 +16,12 @@ import (
 const (
 	callPropose   = "replica/propose"
 	callReadIndex = "replica/read-index"
+	callTerm      = "replica/term"
 )
 
 // MaxCommand is the greatest size in bytes of a command. Package command has a smaller limit, so larger ones are errors
 // of the program.
 const MaxCommand = 128 << 10
-
-// leaderRetryPause is the pause before a node calls a leader again that did not accept the call as leader.
-const leaderRetryPause = 20 * time.Millisecond
 
 // outcome is the result of a command and its index in the log.
 type outcome struct {
@@ -33,8 +30,8 @@ type outcome struct {
 }
 
 // Propose sends a command to the leader, which replicates it. It returns the result of the state machine and the
-// command's index in the log. With the errors ErrNotLeader, ErrOverloaded and ErrStopped nothing was proposed. With
-// ErrUnknown the command may take effect.
+// command's index in the log, when this node has applied it. With the errors ErrNotLeader, ErrOverloaded and ErrStopped
+// nothing was proposed. With ErrUnknown the command may take effect.
 func (r *Replica) Propose(ctx context.Context, data []byte) (result any, index uint64, err error) {
 	if len(data) == 0 || len(data) > MaxCommand {
 		return nil, 0, fmt.Errorf("propose a command of %d bytes: want 1 to %d", len(data), MaxCommand)
@@ -44,52 +41,12 @@ func (r *Replica) Propose(ctx context.Context, data []byte) (result any, index u
 	defer cancel()
 	out, err := runAtLeader(ctx, r,
 		func(l *leadership) (outcome, error) { return r.proposeAsLeader(ctx, l, data) },
-		func(addr string) (outcome, error) { return r.forwardCommand(ctx, addr, data) })
+		func(ctx context.Context, addr string) (outcome, error) { return r.forwardCommand(ctx, addr, data) })
+	if err == nil && r.WaitIndex(ctx, out.index) != nil {
+		err = fmt.Errorf("%w: this node is behind the others", ErrUnknown)
+	}
 	r.metrics.proposed(time.Since(start), err)
 	return out.result, out.index, err
-}
-
-// runAtLeader calls here if this node is the leader, and there with the leader's address otherwise. While they return
-// ErrNotLeader, and while there is no leader, it tries again, at most for LeaderWait.
-func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) (T, error),
-	there func(addr string) (T, error)) (T, error) {
-	var zero T
-	var tooLate <-chan time.Time
-	for {
-		if r.stopping.Load() {
-			return zero, ErrStopped
-		}
-
-		changed := r.leaderChanged.wait() // before looking for the leader, so that no change is missed
-		out, err := zero, error(ErrNotLeader)
-		addr, id := r.raft.LeaderWithID()
-		if l := r.leadership.Load(); l != nil {
-			out, err = here(l)
-		} else if addr != "" && string(id) != r.cfg.Identity.Node {
-			out, err = there(string(addr))
-		}
-		if !errors.Is(err, ErrNotLeader) {
-			return out, err
-		}
-
-		if tooLate == nil {
-			tooLate = time.After(r.cfg.LeaderWait)
-		}
-		var again <-chan time.Time
-		if addr != "" {
-			again = time.After(leaderRetryPause) // the leader may not accept calls yet, or there is a newer one
-		}
-		select {
-		case <-changed:
-		case <-again:
-		case <-tooLate:
-			return zero, fmt.Errorf("wait for a leader: %w", ErrNotLeader)
-		case <-ctx.Done():
-			return zero, fmt.Errorf("%w: %w", ErrNotLeader, ctx.Err())
-		case <-r.ctx.Done():
-			return zero, ErrStopped
-		}
-	}
 }
 
 // proposeAsLeader appends a command to the log and waits for its result.
@@ -125,7 +82,7 @@ type proposal struct {
 	data       []byte
 	leadership *leadership
 	taken      atomic.Bool
-	future     raft.ApplyFuture // nil if the caller gave up first
+	future     raft.ApplyFuture // nil if the caller gave up first, or the term has ended
 
 	done    chan struct{} // closed when outcome and err are set
 	outcome outcome
@@ -139,6 +96,7 @@ func (p *proposal) take() bool { return !p.taken.Swap(true) }
 func (r *Replica) sendGroup(group []*proposal) {
 	r.appendToLog(group)
 	for _, p := range group {
+		p.err = ErrNotLeader
 		if p.future != nil {
 			p.outcome, p.err = outcomeOf(p.future)
 		}
@@ -152,13 +110,14 @@ func (r *Replica) sendGroup(group []*proposal) {
 func (r *Replica) appendToLog(group []*proposal) {
 	r.appending <- struct{}{}
 	defer func() { <-r.appending }()
+	r.lastGroup = group[len(group)-1].done
 	if r.cfg.Stamp != nil { // all before the first is sent, so that Raft writes them together
 		for _, p := range group {
 			p.data = r.cfg.Stamp(p.data, p.leadership.clock.now())
 		}
 	}
 	for _, p := range group {
-		if p.take() {
+		if r.stillLeads(p.leadership) && p.take() {
 			p.future = r.raft.ApplyLog(raft.Log{Data: p.data}, 0) // callers have their own time limits
 		}
 	}
@@ -192,14 +151,15 @@ func (r *Replica) forwardCommand(ctx context.Context, addr string, data []byte) 
 	if err != nil {
 		return outcome{}, classifyPeerError(err)
 	}
-	if len(body) < 8 {
-		return outcome{}, fmt.Errorf("%w: the leader's answer has only %d bytes", ErrUnknown, len(body))
+	index, body, err := r.commits.read(addr, body)
+	if err != nil {
+		return outcome{}, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	result, err := r.cfg.DecodeResult(body[8:])
+	result, err := r.cfg.DecodeResult(body)
 	if err != nil {
 		return outcome{}, fmt.Errorf("%w: read leader's answer: %w", ErrUnknown, err)
 	}
-	return outcome{result, binary.BigEndian.Uint64(body)}, nil
+	return outcome{result, index}, nil
 }
 
 // classifyPeerError maps an error of a call to the leader to one of this package.
@@ -207,7 +167,8 @@ func classifyPeerError(err error) error {
 	switch {
 	case errors.Is(err, ErrNotLeader), errors.Is(err, ErrOverloaded), errors.Is(err, ErrUnknown):
 		return err
-	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrNoHandler), errors.Is(err, ErrStopped):
+	case errors.Is(err, peer.ErrUnreachable), errors.Is(err, peer.ErrNoHandler), errors.Is(err, ErrStopped),
+		errors.Is(err, ErrNotMember):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	case errors.Is(err, peer.ErrBusy):
 		return fmt.Errorf("%w: %w", ErrOverloaded, err)
@@ -240,5 +201,5 @@ func (r *Replica) handlePropose(ctx context.Context, _ string, data []byte) ([]b
 	if err != nil {
 		return nil, fmt.Errorf("%w: encode result: %w", ErrUnknown, err)
 	}
-	return append(binary.BigEndian.AppendUint64(nil, out.index), body...), nil
+	return append(encodeCommitted(l.term, out.index), body...), nil
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -27,12 +26,14 @@ func (r *Replica) WaitRead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if l := boundTerm(ctx); l != nil && !r.stillLeads(l) {
+		return ErrNotLeader
+	}
 	return r.WaitIndex(ctx, index)
 }
 
 // leadsAlone reports whether this node leads and is the only server of the cluster. Then its state contains every
-// command whose result anybody received, so a read waits for nothing: neither for Raft, which answers questions only
-// after it has written the log, nor for entries that are not applied yet.
+// command whose result anybody received, so a read does not wait for entries that are not applied yet.
 //
 // This is also correct while servers are added or removed, one at a time, each after the change before it is committed:
 //
@@ -66,52 +67,36 @@ func (r *Replica) findReadIndex() (uint64, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
 	defer cancel()
 	return runAtLeader(ctx, r,
-		func(l *leadership) (uint64, error) { return r.readIndexAsLeader(ctx, l) },
-		func(addr string) (uint64, error) { return r.readIndexFromLeader(ctx, addr) })
-}
-
-// readIndexHere gets the read index from this node if it is the leader.
-func (r *Replica) readIndexHere() (uint64, error) {
-	l := r.leadership.Load()
-	if l == nil {
-		return 0, ErrNotLeader
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
-	defer cancel()
-	return r.readIndexAsLeader(ctx, l)
+		func(l *leadership) (uint64, error) { return r.readIndexAsLeader(ctx, l, "") }, r.readIndexFromLeader)
 }
 
 // readIndexAsLeader implements the read index of Raft's thesis, section 6.4. The leader has committed an entry of its
 // own term, its LeaderStarted, because l is set only after that. The index is never that of Raft's no-op, which no
 // state machine receives: the no-op of a term comes before its LeaderStarted.
-func (r *Replica) readIndexAsLeader(ctx context.Context, l *leadership) (uint64, error) {
+func (r *Replica) readIndexAsLeader(ctx context.Context, l *leadership, witness string) (uint64, error) {
 	index := r.raft.CommitIndex()
-	if err := r.callRaft(ctx, func() error { return r.raft.VerifyLeader().Error() }); err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotLeader, err)
+	return index, r.confirmTerm(ctx, l, witness)
+}
+
+// readIndexFromLeader sends this node's term with the question. Of three voters, the leader then needs no other one.
+func (r *Replica) readIndexFromLeader(ctx context.Context, addr string) (index uint64, err error) {
+	body, err := r.cfg.Peer.Call(ctx, addr, callReadIndex, r.encodedTerm())
+	if err == nil {
+		index, _, err = r.commits.read(addr, body)
 	}
-	if r.leadership.Load() != l || r.raft.CurrentTerm() != l.term {
-		return 0, ErrNotLeader
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrNotLeader, err) // a read can always be repeated
 	}
 	return index, nil
 }
 
-func (r *Replica) readIndexFromLeader(ctx context.Context, addr string) (uint64, error) {
-	body, err := r.cfg.Peer.Call(ctx, addr, callReadIndex, nil)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrNotLeader, err) // a read can always be repeated
+func (r *Replica) handleReadIndex(ctx context.Context, caller string, term []byte) ([]byte, error) {
+	l := r.leadership.Load()
+	if l == nil || !isAtMost(term, l.term) {
+		return nil, ErrNotLeader
 	}
-	if len(body) != 8 {
-		return 0, fmt.Errorf("%w: the leader's read index has %d bytes", ErrNotLeader, len(body))
-	}
-	return binary.BigEndian.Uint64(body), nil
-}
-
-func (r *Replica) handleReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-	index, err := r.otherReads.result(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return binary.BigEndian.AppendUint64(nil, index), nil
+	index, err := r.readIndexAsLeader(ctx, l, caller)
+	return encodeCommitted(l.term, index), err
 }
 
 // sharedCall lets concurrent callers share one run of a function. A caller shares only a run that begins after its

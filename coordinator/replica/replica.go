@@ -2,8 +2,8 @@
 // makes reads linearizable, starts and stops the work of the leader, and takes snapshots. Only this package imports
 // hashicorp/raft.
 //
-// What commands mean and how the state is stored is the task of the StateMachine. The first start fixes the members of
-// a cluster; they cannot be changed yet. DESIGN.md lists where to find what.
+// What commands mean and how the state is stored is the task of the StateMachine. Package cluster decides which nodes are
+// members. DESIGN.md lists where to find what.
 package replica
 
 import (
@@ -68,12 +68,6 @@ type Snapshot interface {
 	Close()
 }
 
-// Server is a voting member of the cluster.
-type Server struct {
-	ID      string
-	Address string // of its peer port
-}
-
 // Config configures a Replica. Fields without a default are required.
 type Config struct {
 	// Dir is the directory of log and snapshots. It is created if missing.
@@ -87,7 +81,7 @@ type Config struct {
 	Peer *peer.Port
 	// Bootstrap lists the voters of a new cluster, in the same order on every node. It is used only when Dir is new.
 	// Empty: wait for a leader to add this node.
-	Bootstrap []Server
+	Bootstrap []Member
 	// LeaderStarted returns the first command of a term; now is the cluster's time.
 	LeaderStarted func(term uint64, now time.Time) []byte
 	// LastTime returns the latest time in the state, zero if there is none.
@@ -163,7 +157,7 @@ type Replica struct {
 	wal            *wal.WAL
 	logStore       *logStore // writes to wal
 	snapshots      *raft.FileSnapshotStore
-	transport      *raft.NetworkTransport
+	transport      *transport
 	raft           *raft.Raft
 	raftForMetrics atomic.Pointer[raft.Raft] // the same; nil until Raft runs
 	metrics        *metrics
@@ -177,11 +171,15 @@ type Replica struct {
 	leaderChanged broadcast                  // another leader, or another value of leadership
 
 	appending   chan struct{} // a lock: commands enter the log in the order of their times
+	lastGroup   chan struct{} // guarded by appending: closed when the commands in the log have their results
 	inFlight    chan struct{} // semaphore: commands that were proposed and have no result yet
 	groups      groupCommit
-	raftCalls   chan struct{} // semaphore: other calls of Raft, which may continue when their callers have given up
-	sharedReads sharedCall    // of ReadIndex on this node
-	otherReads  sharedCall    // of ReadIndex by other nodes, which ask this one as the leader
+	raftCalls   chan struct{}            // semaphore: other calls of Raft, which may continue when their callers have given up
+	sharedReads sharedCall               // of ReadIndex on this node
+	quickVoters atomic.Pointer[[]string] // ids of those that confirmed the term last time
+	commits     commitNews
+	knownLeader knownLeader
+	mustNotLead atomic.Bool
 
 	// See OnLeadership.
 	setHooksOnce sync.Once
@@ -228,36 +226,19 @@ func (r *Replica) fail(err error) {
 	})
 }
 
-// Status describes a node and its cluster, as the node sees it.
+// Status describes a node, and the leader that it knows.
 type Status struct {
-	State         string // "Leader", "Follower", "Candidate" or "Shutdown"
-	Term          uint64
-	LeaderID      string // empty if unknown
-	LeaderAddress string
-	Applied       uint64 // index of the last command or configuration in the state
-	Commit        uint64
-	LastIndex     uint64
-	Voters        []Server
+	Term      uint64
+	LeaderID  string // empty if unknown
+	Applied   uint64 // index of the last command or configuration in the state
+	LastIndex uint64 // of the log
 }
 
 // Status returns the current status.
 func (r *Replica) Status() Status {
-	addr, id := r.raft.LeaderWithID()
-	s := Status{
-		State: r.raft.State().String(), Term: r.raft.CurrentTerm(),
-		LeaderID: string(id), LeaderAddress: string(addr),
-		Applied: r.applied.load(), Commit: r.raft.CommitIndex(), LastIndex: r.raft.LastIndex(),
-	}
-	for _, server := range r.raft.GetConfiguration().Configuration().Servers {
-		if server.Suffrage == raft.Voter {
-			s.Voters = append(s.Voters, Server{string(server.ID), string(server.Address)})
-		}
-	}
-	return s
+	_, id := r.raft.LeaderWithID()
+	return Status{Term: r.raft.CurrentTerm(), LeaderID: string(id), Applied: r.applied.load(), LastIndex: r.raft.LastIndex()}
 }
-
-// Elected reports whether this node is the leader, even if it does not accept commands and reads yet.
-func (r *Replica) Elected() bool { return r.raft.State() == raft.Leader }
 
 // Leading reports whether this node is the leader and accepts commands and reads.
 func (r *Replica) Leading() bool { return r.leadership.Load() != nil }
@@ -289,8 +270,8 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	r.cfg.Peer.Handle(callReadIndex, nil)
 	r.drain(ctx)
 
-	if r.Err() == nil && r.raft.State() == raft.Leader && len(r.Status().Voters) > 1 {
-		if err := await(ctx, r.raft.LeadershipTransfer().Error); err != nil {
+	if r.Err() == nil && r.raft.State() == raft.Leader && len(r.otherVoters()) > 0 {
+		if err := r.transferToAny(ctx); err != nil {
 			r.cfg.Logger.Warn("transfer the leadership before the stop", "error", err)
 		}
 	}

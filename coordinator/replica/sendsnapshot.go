@@ -30,10 +30,14 @@ func (s *sending) begin() (end func()) {
 	}
 }
 
+func (s *sending) isRecent() bool {
+	active, end := s.active.Load(), s.lastEnd.Load()
+	return active > 0 || end != nil && time.Since(*end) < catchUpTime
+}
+
 // trailingLogs returns how many entries must stay in the log now.
 func (r *Replica) trailingLogs() uint64 {
-	active, end := r.sending.active.Load(), r.sending.lastEnd.Load()
-	if active > 0 || end != nil && time.Since(*end) < catchUpTime {
+	if r.sending.isRecent() {
 		return max(catchUpEntries, r.cfg.TrailingLogs)
 	}
 	return r.cfg.TrailingLogs
@@ -52,7 +56,7 @@ func (s stateCopy) Persist(sink raft.SnapshotSink) error {
 
 func (s stateCopy) Release() { s.Close() }
 
-// snapshotStore returns snapshots as openSnapshot, for snapshotSender.
+// snapshotStore returns snapshots as openSnapshot, for InstallSnapshot.
 type snapshotStore struct{ *raft.FileSnapshotStore }
 
 // openSnapshot is the data of a snapshot, with the description that Raft has received for it.
@@ -69,25 +73,19 @@ func (s snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error
 	return meta, openSnapshot{data, meta}, nil
 }
 
-// snapshotSender is Raft's transport. In place of a reference, it sends a copy of the current state.
-type snapshotSender struct {
-	*raft.NetworkTransport
-	replica *Replica
-}
-
-// InstallSnapshot sends a snapshot to a follower.
-func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAddress,
+// InstallSnapshot sends a snapshot to a follower. In place of a reference, it sends a copy of the current state.
+func (t *transport) InstallSnapshot(id raft.ServerID, address raft.ServerAddress,
 	request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
 	// Raft tries every few seconds while a follower is off. That must not copy the state each time.
-	conn, err := s.replica.cfg.Peer.Raft().Dial(string(address), s.replica.cfg.Timeout)
+	conn, err := t.replica.cfg.Peer.Raft().Dial(string(address), t.replica.cfg.Timeout)
 	if err != nil {
 		return err
 	}
 	conn.Close()
 
-	defer s.replica.sending.begin()()
+	defer t.replica.sending.begin()()
 	if meta := data.(openSnapshot).meta; isReference(meta) {
-		copied, err := s.replica.copyState()
+		copied, err := t.replica.copyState()
 		if err != nil {
 			return fmt.Errorf("copy the state for node %s: %w", id, err)
 		}
@@ -97,7 +95,7 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, address raft.ServerAdd
 		request.Configuration = raft.EncodeConfiguration(meta.Configuration)
 		request.ConfigurationIndex = meta.ConfigurationIndex
 	}
-	return s.NetworkTransport.InstallSnapshot(id, address, request, response, data)
+	return t.NetworkTransport.InstallSnapshot(id, address, request, response, data)
 }
 
 // copyState takes a snapshot with the whole state, and opens it.

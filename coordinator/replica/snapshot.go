@@ -36,6 +36,7 @@ type logGrowth struct {
 func (r *Replica) logWritten(bytes int64, took time.Duration) {
 	r.metrics.logWritten(took)
 	r.addLogBytes(bytes)
+	r.commits.wake()
 }
 
 func (r *Replica) addLogBytes(bytes int64) {

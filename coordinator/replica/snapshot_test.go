@@ -160,7 +160,7 @@ func TestNoCopyForStoppedFollower(t *testing.T) {
 	off.kill(t)
 	r := n.start(t)
 	propose(t, r, "a")
-	err := snapshotSender{r.transport, r}.InstallSnapshot("off", raft.ServerAddress(off.listen),
+	err := r.transport.InstallSnapshot("off", raft.ServerAddress(off.listen),
 		new(raft.InstallSnapshotRequest), new(raft.InstallSnapshotResponse), openSnapshot{meta: new(raft.SnapshotMeta)})
 	if n.stop(t); err == nil || n.machine.copies != 0 {
 		t.Errorf("%d copies, %v", n.machine.copies, err)

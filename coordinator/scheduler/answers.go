@@ -48,12 +48,15 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 
 // addKeptRoom adds until when sites keep room for other jobs.
 func (s *Scheduler) addKeptRoom(job string, answers []Answer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range answers {
-		if room, keeps := s.queue.Kept(answers[i].Site); keeps && room.Job != job && answers[i].Refusal == nil {
-			answers[i].KeptUntil = room.From
+	q := queueQuestion{Job: job}
+	for _, a := range answers {
+		if a.Refusal == nil {
+			q.Sites = append(q.Sites, a.Site)
 		}
+	}
+	kept := s.ask(q).KeptUntil
+	for i := range answers {
+		answers[i].KeptUntil = kept[answers[i].Site]
 	}
 }
 

@@ -39,7 +39,7 @@ func BenchmarkAnswers(b *testing.B) {
 			Boot: "b", Total: siteapi.Capacity{Slots: 8, Cores: 8, MemoryBytes: 64 << 30},
 			Accepts: []siteapi.AcceptRule{{Definition: "other"}, {Definition: "fold", MaxMemoryBytes: int64(1+i%16) << 30}},
 			URLs:    []string{"https://archive.example/", "https://data.example/public/"},
-		})
+		}, time.Now())
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -22,13 +22,11 @@ func (s *Scheduler) Place(p auth.Principal, j *state.Job) *Place {
 	if s.cfg.Guard.Allow(p, auth.ReadPlace, auth.Job(j)) != nil {
 		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	turn, waits := s.queue.Turn(j.Id, s.cfg.Now())
-	if !waits {
+	turn := s.ask(queueQuestion{Job: j.Id, Turn: true}).Turn
+	if turn == nil {
 		return nil
 	}
-	return &Place{turn, j.First, s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil}
+	return &Place{*turn, j.First, s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil}
 }
 
 // Text returns the place in sentences for the job's user.

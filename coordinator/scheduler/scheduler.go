@@ -60,6 +60,8 @@ type Config struct {
 // Scheduler is safe for concurrent use.
 type Scheduler struct {
 	cfg Config
+	// askQueue is lookAtQueue on the leader; see Share.
+	askQueue func(context.Context, queueQuestion) (queueAnswer, error)
 
 	mu      sync.Mutex
 	queue   *queue.Queue
@@ -80,6 +82,7 @@ type Scheduler struct {
 // New returns a Scheduler.
 func New(cfg Config) *Scheduler {
 	s := &Scheduler{cfg: cfg, maybeRestored: cfg.MaybeRestored}
+	s.askQueue = s.lookAtQueue
 	s.reset()
 	return s
 }

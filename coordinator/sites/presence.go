@@ -1,19 +1,19 @@
 package sites
 
 import (
-	"errors"
 	"iter"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"consort/coordinator/peer"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
 )
 
 // ErrReplaced is returned to an agent after a newer agent of the same site has polled.
-var ErrReplaced = errors.New("another agent of this site was started later and has replaced this one")
+var ErrReplaced = peer.NewError("replaced", "another agent of this site was started later and has replaced this one")
 
 // distrustTime is how long a site gets no jobs after it did not confirm a lease. Meanwhile other sites get the jobs.
 const distrustTime = 5 * time.Minute
@@ -22,14 +22,16 @@ const distrustTime = 5 * time.Minute
 const maxFormerBoots = 100
 
 // Presence has what the polls of the sites show: which agent works for a site, since when it has been silent, and how
-// much room it offers. It exists only in the memory of the leader. A new leader has it within a minute, when all sites
-// have polled again.
+// much room it offers. It is in the memory of the leader, which gets all polls. Other nodes keep a copy to show it to
+// users (presencecopy.go).
 type Presence struct {
 	offlineAfter time.Duration // silence after which a site counts as offline
 	hub          *watch.Hub
+	changes      *watch.Changes // by the name of the site
 
 	mu          sync.Mutex
 	sites       map[string]*sitePresence
+	leading     bool
 	leaderSince time.Time
 	offers      uint64              // so far
 	fresh       map[string]struct{} // sites with offers that the scheduler has not seen
@@ -37,15 +39,17 @@ type Presence struct {
 
 // sitePresence is the presence of one site.
 type sitePresence struct {
-	boot     string   // of the agent that works for the site
-	former   []string // boots of the agents before it, the newest last
-	seen     time.Time
-	poll     siteapi.PollRequest
-	waiting  int              // open polls that wait for work
-	free     siteapi.Capacity // what is left of the newest offer
-	offer    uint64           // number of the newest offer
-	grants   Grants
-	compared time.Time // when its attempts were last compared with the state
+	boot          string    // of the agent that works for the site; empty before its first poll in this term
+	arrived       time.Time // when its newest poll reached a node
+	former        []string  // boots of the agents before it, the newest last
+	seen          time.Time
+	poll          siteapi.PollRequest
+	waiting       int              // open polls that wait for work
+	waitsAtLeader bool             // in a copy: the leader has such a poll
+	free          siteapi.Capacity // what is left of the newest offer
+	offer         uint64           // number of the newest offer
+	grants        Grants
+	compared      time.Time // when its attempts were last compared with the state
 
 	unconfirmed time.Time // when a lease was taken back that it had not confirmed; zero: it confirmed one since then
 }
@@ -70,35 +74,52 @@ type Grants struct{ begun, done int }
 // NewPresence returns an empty Presence. A site counts as offline if it has not polled for the time offlineAfter.
 func NewPresence(offlineAfter time.Duration, hub *watch.Hub) *Presence {
 	return &Presence{offlineAfter: offlineAfter, hub: hub, sites: map[string]*sitePresence{}, leaderSince: time.Now(),
-		fresh: map[string]struct{}{}}
+		fresh: map[string]struct{}{}, changes: watch.NewChanges()}
 }
 
 // BeginTerm is called when this node becomes the leader. The silence of all sites is measured from now on.
 func (p *Presence) BeginTerm() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.leaderSince = time.Now()
+	p.leading, p.leaderSince = true, time.Now()
+	for _, st := range p.sites {
+		st.boot, st.waitsAtLeader = "", false // the site may have got a new agent under another leader
+	}
+}
+
+// EndTerm is called when this node does not lead any more.
+func (p *Presence) EndTerm() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leading = false
+}
+
+// change returns the presence of a site, for a change that other nodes should see. The caller holds mu.
+func (p *Presence) change(name string) *sitePresence {
+	if p.sites[name] == nil {
+		p.sites[name] = &sitePresence{}
+	}
+	p.changes.Mark(name)
+	return p.sites[name]
 }
 
 // StorePoll stores a poll. If a site has two agents, the one that began to poll last does the work; the other one gets
-// ErrReplaced. Start times are not compared, because hosts have wrong clocks.
-func (p *Presence) StorePoll(name string, r siteapi.PollRequest) error {
+// ErrReplaced. Start times are not compared, because hosts have wrong clocks. arrived is when the poll reached a node:
+// a new leader gets waiting polls in any order.
+func (p *Presence) StorePoll(name string, r siteapi.PollRequest, arrived time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st := p.sites[name]
-	if st == nil {
-		st = &sitePresence{}
-		p.sites[name] = st
-	}
-	if slices.Contains(st.former, r.Boot) {
+	st := p.change(name)
+	isOther := st.boot != "" && st.boot != r.Boot
+	if slices.Contains(st.former, r.Boot) || isOther && arrived.Before(st.arrived) {
 		return ErrReplaced
 	}
-	if st.boot != "" && st.boot != r.Boot {
+	if isOther {
 		st.former = append(st.former[max(0, len(st.former)-maxFormerBoots+1):], st.boot)
 		st.unconfirmed = time.Time{}
 		p.hub.Publish([]watch.Event{{Site: name}}) // ends the polls of the older agent
 	}
-	st.boot, st.seen, st.poll = r.Boot, time.Now(), r
+	st.boot, st.arrived, st.seen, st.poll = r.Boot, arrived, time.Now(), r
 	return nil
 }
 
@@ -106,7 +127,7 @@ func (p *Presence) StorePoll(name string, r siteapi.PollRequest) error {
 func (p *Presence) CheckAgent(name, boot string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if st := p.sites[name]; st != nil && st.boot != boot {
+	if st := p.sites[name]; st != nil && (st.boot != "" && st.boot != boot || slices.Contains(st.former, boot)) {
 		return ErrReplaced
 	}
 	return nil
@@ -138,7 +159,7 @@ func (p *Presence) MarkConfirmed(name string, confirmed bool) {
 	case confirmed:
 		st.unconfirmed = time.Time{}
 	default:
-		st.unconfirmed = time.Now()
+		p.change(name).unconfirmed = time.Now()
 	}
 }
 
@@ -185,7 +206,7 @@ func (p *Presence) IsOnline(name string) bool {
 }
 
 func (p *Presence) online(st *sitePresence) bool {
-	return st.waiting > 0 || time.Since(st.seen) < p.offlineAfter
+	return st.waiting > 0 || st.waitsAtLeader || time.Since(st.seen) < p.offlineAfter
 }
 
 // Online yields the sites that are online with their newest polls, by name. The loop must not call Presence.
@@ -220,7 +241,7 @@ func (p *Presence) Offer(name string, free siteapi.Capacity, before Grants) bool
 		p.mu.Unlock()
 		return false
 	}
-	st.waiting++
+	p.change(name).waiting++
 	p.offers++
 	st.free, st.offer = free, p.offers
 	p.fresh[name] = struct{}{}
@@ -233,7 +254,7 @@ func (p *Presence) Offer(name string, free siteapi.Capacity, before Grants) bool
 func (p *Presence) Withdraw(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	st := p.sites[name]
+	st := p.change(name)
 	st.waiting--
 	st.seen = time.Now()
 }

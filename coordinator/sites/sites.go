@@ -66,8 +66,6 @@ type Config struct {
 	WallClock func() time.Time
 	// SFTP returns the addresses to which sites upload.
 	SFTP func() []siteapi.SFTP
-	// Disconnect closes the SFTP connections of a site whose key was revoked.
-	Disconnect func(site string)
 }
 
 // Service adds, enrols, authenticates, revokes and lists sites.
@@ -251,7 +249,6 @@ func (s *Service) Revoke(ctx context.Context, p auth.Principal, name string) err
 	if result.Code != command.Result_OK {
 		return fmt.Errorf("%w: %s", ErrNotFound, result.Message)
 	}
-	s.cfg.Disconnect(name)
 	return nil
 }
 

@@ -62,6 +62,11 @@ func (s *Store) applyBatch(entries []Entry) ([]any, error) {
 			return nil, fmt.Errorf("entry %d: %w", entries[i].Index, err)
 		}
 		results[i] = r
+		if c.GetMarkState() != nil {
+			if err := b.showMarked(); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return results, b.commit()
 }
@@ -91,6 +96,9 @@ func (b *batch) apply(c *command.Command, e Entry) (*command.Result, error) {
 		}
 		if c.GetPurge() != nil {
 			b.meta.PurgedIndex = e.Index
+		}
+		if t.level != nil {
+			b.meta.Level = t.level
 		}
 		if t.clusterMeta != nil {
 			b.meta.ClusterId, b.meta.Authority = t.clusterMeta.ClusterId, t.clusterMeta.Authority
@@ -130,11 +138,28 @@ func (t *tx) runOnce(c *command.Command) *command.Result {
 }
 
 func (t *tx) run(c *command.Command) *command.Result {
+	if c.NeededLevel() > levelOf(t.batch.meta) {
+		return refuse(command.Result_REFUSED, "this needs feature level %d; see consort cluster upgrade", c.NeededLevel())
+	}
 	switch body := c.Body.(type) {
 	case *command.Command_LeaderStarted:
 		return new(command.Result) // needs no data: the entry's index, term and time are stored for every command
 	case *command.Command_CreateCluster:
 		return t.createCluster(body.CreateCluster)
+	case *command.Command_InviteNode:
+		return t.inviteNode(body.InviteNode)
+	case *command.Command_AdmitNode:
+		return t.admitNode(body.AdmitNode)
+	case *command.Command_SaveNode:
+		return t.saveNode(body.SaveNode)
+	case *command.Command_RemoveNode:
+		return t.removeNode(body.RemoveNode)
+	case *command.Command_RaiseLevel:
+		return t.raiseLevel(body.RaiseLevel)
+	case *command.Command_RecordComparison:
+		return t.recordComparison(body.RecordComparison)
+	case *command.Command_MarkState:
+		return &command.Result{Index: t.index}
 	case *command.Command_PublishDefinition:
 		return t.publishDefinition(body.PublishDefinition)
 	case *command.Command_CreateJob:
@@ -232,7 +257,7 @@ func (t *tx) createCluster(c *command.CreateCluster) *command.Result {
 	stored := t.batch.meta
 	switch {
 	case stored.ClusterId == "":
-		t.clusterMeta = &Meta{ClusterId: c.ClusterId, Authority: c.Authority}
+		t.clusterMeta, t.level = &Meta{ClusterId: c.ClusterId, Authority: c.Authority}, c.Level
 	case stored.ClusterId != c.ClusterId || stored.Authority != c.Authority:
 		return refuse(command.Result_EXISTS, "this is cluster %s with authority %s; neither can change",
 			stored.ClusterId, stored.Authority)

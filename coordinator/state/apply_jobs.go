@@ -254,6 +254,8 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	switch {
 	case isArchived(j), changesSpec && !isDraft, changesRun && isFinal(j):
 		return refuseJob(j, command.Result_ILLEGAL_PHASE, "this cannot be changed while the job is %s", j.Phase)
+	case changesSpec && c.ReadVersion != 0 && c.ReadVersion != j.Version:
+		return refuseJob(j, command.Result_CHANGED, "the job has changed")
 	case c.GetRunLimitSeconds() < 0 || c.GetDestructionUs() < 0:
 		return refuseJob(j, command.Result_INVALID, "a duration or a time is negative")
 	case len(c.GetLabel()) > maxText:

@@ -55,11 +55,28 @@ func (b *batch) makeRoom(keys, bytes int64) error {
 	if int64(len(b.writes))+keys < limit(db.MaxBatchCount()) && b.bytes+bytes < limit(db.MaxBatchSize()) {
 		return nil
 	}
+	return b.split()
+}
+
+// split commits the commands so far, and begins a new transaction.
+func (b *batch) split() error {
 	if err := b.commit(); err != nil {
 		return err
 	}
-	b.txn = db.NewTransaction(true)
+	b.txn = b.store.current.NewTransaction(true)
 	return nil
+}
+
+// showMarked passes the state after the commands so far to Config.Marked.
+func (b *batch) showMarked() error {
+	if err := b.split(); err != nil || b.store.cfg.Marked == nil {
+		return err
+	}
+	marked, err := b.store.Snapshot()
+	if err == nil {
+		b.store.cfg.Marked(marked)
+	}
+	return err
 }
 
 // commit writes the applied index and the data in one transaction, updates the job index, and publishes the events.

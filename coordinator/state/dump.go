@@ -26,7 +26,7 @@ var dumped = map[byte]proto.Message{
 	tagAttempt: (*Attempt)(nil), tagResults: (*Results)(nil), tagPart: (*ManifestPart)(nil), tagRequest: (*Request)(nil),
 	tagDefinition: (*Definition)(nil), tagSite: (*Site)(nil), tagContent: (*Content)(nil),
 	tagUser: (*User)(nil), tagGroup: (*Group)(nil), tagToken: (*Token)(nil), tagAccess: (*Access)(nil),
-	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil),
+	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil), tagNodes: (*Nodes)(nil),
 	tagFragment: (*FragmentRecord)(nil), tagOccurrence: (*OccurrenceRecord)(nil), tagRetraction: (*Retraction)(nil),
 }
 

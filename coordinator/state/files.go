@@ -149,6 +149,9 @@ func readMeta(txn getter) (*Meta, error) {
 	case meta.Format == 0:
 		return nil, fmt.Errorf("%w: the meta record has no format", ErrCorrupt)
 	}
+	if err := meta.Level.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNewer, err)
+	}
 	return meta, checkFormat(meta.Format)
 }
 

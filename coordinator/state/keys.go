@@ -12,7 +12,7 @@ import (
 )
 
 // Format is the version of this schema. A store or snapshot with another one is refused.
-const Format = 4
+const Format = 5
 
 // All keys of the database. A key is a tag of one byte, followed by parts:
 //
@@ -34,6 +34,7 @@ const (
 	// This node and its cluster.
 	tagMeta    = 'm' // m                                               Meta: applied index and term, last time, cluster
 	tagRaft    = 'M' // M                                               RaftConfiguration; not in Hash: nodes may differ
+	tagNodes   = '4' // 4                                               Nodes
 	tagScratch = '~' // ~                                               exists only while Erase runs
 
 	// Jobs.
@@ -179,6 +180,7 @@ func versionBytes(v string) []byte {
 }
 
 func keyMeta() key                            { return newKey(tagMeta) }
+func keyNodes() key                           { return newKey(tagNodes) }
 func keyRaft() key                            { return newKey(tagRaft) }
 func keyJob(id string) key                    { return newKey(tagJob).raw(id) }
 func keyActive(id string) key                 { return newKey(tagActive).raw(id) }

@@ -28,6 +28,7 @@ func TestKeys(t *testing.T) {
 	}{
 		{"meta", keyMeta(), "6d"},
 		{"raft", keyRaft(), "4d"},
+		{"nodes", keyNodes(), "34"},
 		{"job", keyJob(id), "6a" + idHex},
 		{"active job", keyActive(id), "32" + idHex},
 		{"ended jobs", keyEnded("al", "ERROR"), "33616c00014552524f520001"},

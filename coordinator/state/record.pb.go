@@ -73,7 +73,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -85,6 +85,7 @@ type Meta struct {
 	Format        uint32                 `protobuf:"varint,4,opt,name=format,proto3" json:"format,omitempty"`
 	ClusterId     string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Authority     string                 `protobuf:"bytes,6,opt,name=authority,proto3" json:"authority,omitempty"`
+	Level         *command.FeatureLevel  `protobuf:"bytes,11,opt,name=level,proto3" json:"level,omitempty"`
 	PurgedIndex   uint64                 `protobuf:"varint,10,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`  // of the last command that purged a job
 	ClockJumpUs   int64                  `protobuf:"varint,9,opt,name=clock_jump_us,json=clockJumpUs,proto3" json:"clock_jump_us,omitempty"` // time of the last command that came more than a day after the one before it
 	unknownFields protoimpl.UnknownFields
@@ -163,6 +164,13 @@ func (x *Meta) GetAuthority() string {
 	return ""
 }
 
+func (x *Meta) GetLevel() *command.FeatureLevel {
+	if x != nil {
+		return x.Level
+	}
+	return nil
+}
+
 func (x *Meta) GetPurgedIndex() uint64 {
 	if x != nil {
 		return x.PurgedIndex
@@ -177,6 +185,128 @@ func (x *Meta) GetClockJumpUs() int64 {
 	return 0
 }
 
+// Nodes describes the coordinators. Raft's configuration decides which of them are members.
+type Nodes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []*command.Node        `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Invitations   []*NodeInvitation      `protobuf:"bytes,2,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	Comparison    *command.Comparison    `protobuf:"bytes,3,opt,name=comparison,proto3" json:"comparison,omitempty"` // the newest; from level 2
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Nodes) Reset() {
+	*x = Nodes{}
+	mi := &file_coordinator_state_record_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Nodes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Nodes) ProtoMessage() {}
+
+func (x *Nodes) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Nodes.ProtoReflect.Descriptor instead.
+func (*Nodes) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Nodes) GetNodes() []*command.Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Nodes) GetInvitations() []*NodeInvitation {
+	if x != nil {
+		return x.Invitations
+	}
+	return nil
+}
+
+func (x *Nodes) GetComparison() *command.Comparison {
+	if x != nil {
+		return x.Comparison
+	}
+	return nil
+}
+
+// NodeInvitation lets one node join.
+type NodeInvitation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TokenSha256   []byte                 `protobuf:"bytes,1,opt,name=token_sha256,json=tokenSha256,proto3" json:"token_sha256,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,2,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"` // that has used it, and has not saved its record yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeInvitation) Reset() {
+	*x = NodeInvitation{}
+	mi := &file_coordinator_state_record_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeInvitation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeInvitation) ProtoMessage() {}
+
+func (x *NodeInvitation) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeInvitation.ProtoReflect.Descriptor instead.
+func (*NodeInvitation) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NodeInvitation) GetTokenSha256() []byte {
+	if x != nil {
+		return x.TokenSha256
+	}
+	return nil
+}
+
+func (x *NodeInvitation) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *NodeInvitation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 // RaftConfiguration is the newest Raft configuration of this node.
 type RaftConfiguration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -188,7 +318,7 @@ type RaftConfiguration struct {
 
 func (x *RaftConfiguration) Reset() {
 	*x = RaftConfiguration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[1]
+	mi := &file_coordinator_state_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -200,7 +330,7 @@ func (x *RaftConfiguration) String() string {
 func (*RaftConfiguration) ProtoMessage() {}
 
 func (x *RaftConfiguration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[1]
+	mi := &file_coordinator_state_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -213,7 +343,7 @@ func (x *RaftConfiguration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftConfiguration.ProtoReflect.Descriptor instead.
 func (*RaftConfiguration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{1}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RaftConfiguration) GetIndex() uint64 {
@@ -287,7 +417,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_coordinator_state_record_proto_msgTypes[2]
+	mi := &file_coordinator_state_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +429,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[2]
+	mi := &file_coordinator_state_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +442,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{2}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Job) GetId() string {
@@ -647,7 +777,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_coordinator_state_record_proto_msgTypes[3]
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +789,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[3]
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +802,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{3}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Failure) GetClass() string {
@@ -705,7 +835,7 @@ type Spec struct {
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_coordinator_state_record_proto_msgTypes[4]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +847,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[4]
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +860,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{4}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Spec) GetParameters() []*command.Parameter {
@@ -787,7 +917,7 @@ type External struct {
 
 func (x *External) Reset() {
 	*x = External{}
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +929,7 @@ func (x *External) String() string {
 func (*External) ProtoMessage() {}
 
 func (x *External) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +942,7 @@ func (x *External) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use External.ProtoReflect.Descriptor instead.
 func (*External) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *External) GetRole() string {
@@ -863,7 +993,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +1005,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +1018,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Attempt) GetJob() string {
@@ -1026,7 +1156,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1168,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1181,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -1072,7 +1202,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1084,7 +1214,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1097,7 +1227,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -1137,7 +1267,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1279,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1292,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Definition) GetName() string {
@@ -1242,7 +1372,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1384,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1397,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Site) GetName() string {
@@ -1373,7 +1503,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1385,7 +1515,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1398,7 +1528,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -1433,7 +1563,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1445,7 +1575,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1458,7 +1588,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Content) GetSize() int64 {
@@ -1494,7 +1624,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1636,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1649,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Request) GetHash() []byte {
@@ -1556,7 +1686,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1698,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1711,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -1635,7 +1765,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1777,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1790,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -1729,7 +1859,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1871,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1884,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -1835,7 +1965,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1977,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1990,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *User) GetName() string {
@@ -1972,7 +2102,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2114,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2127,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -2028,7 +2158,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2170,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2183,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Group) GetName() string {
@@ -2118,7 +2248,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2260,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2273,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Token) GetId() string {
@@ -2234,7 +2364,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2376,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2259,7 +2389,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Session) GetMethod() string {
@@ -2289,7 +2419,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2431,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2444,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -2358,7 +2488,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2500,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2513,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -2432,7 +2562,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2574,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2587,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -2536,7 +2666,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2678,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2691,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -2599,7 +2729,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2611,7 +2741,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2624,7 +2754,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Link) GetId() string {
@@ -2674,7 +2804,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2816,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2829,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -2727,7 +2857,7 @@ var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
-	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\x98\x02\n" +
+	"\x1ecoordinator/state/record.proto\x12\x10consort.state.v1\x1a!coordinator/command/command.proto\"\xd0\x02\n" +
 	"\x04Meta\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fapplied_term\x18\x02 \x01(\x04R\vappliedTerm\x12 \n" +
@@ -2736,10 +2866,22 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06format\x18\x04 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x1c\n" +
-	"\tauthority\x18\x06 \x01(\tR\tauthority\x12!\n" +
+	"\tauthority\x18\x06 \x01(\tR\tauthority\x126\n" +
+	"\x05level\x18\v \x01(\v2 .consort.command.v1.FeatureLevelR\x05level\x12!\n" +
 	"\fpurged_index\x18\n" +
 	" \x01(\x04R\vpurgedIndex\x12\"\n" +
-	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"O\n" +
+	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xbb\x01\n" +
+	"\x05Nodes\x12.\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.consort.command.v1.NodeR\x05nodes\x12B\n" +
+	"\vinvitations\x18\x02 \x03(\v2 .consort.state.v1.NodeInvitationR\vinvitations\x12>\n" +
+	"\n" +
+	"comparison\x18\x03 \x01(\v2\x1e.consort.command.v1.ComparisonR\n" +
+	"comparison\"f\n" +
+	"\x0eNodeInvitation\x12!\n" +
+	"\ftoken_sha256\x18\x01 \x01(\fR\vtokenSha256\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
 	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xe2\v\n" +
@@ -3028,77 +3170,86 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_coordinator_state_record_proto_goTypes = []any{
-	(OccurrenceRecord_Kind)(0),  // 0: consort.state.v1.OccurrenceRecord.Kind
-	(*Meta)(nil),                // 1: consort.state.v1.Meta
-	(*RaftConfiguration)(nil),   // 2: consort.state.v1.RaftConfiguration
-	(*Job)(nil),                 // 3: consort.state.v1.Job
-	(*Failure)(nil),             // 4: consort.state.v1.Failure
-	(*Spec)(nil),                // 5: consort.state.v1.Spec
-	(*External)(nil),            // 6: consort.state.v1.External
-	(*Attempt)(nil),             // 7: consort.state.v1.Attempt
-	(*ManifestPart)(nil),        // 8: consort.state.v1.ManifestPart
-	(*Results)(nil),             // 9: consort.state.v1.Results
-	(*Definition)(nil),          // 10: consort.state.v1.Definition
-	(*Site)(nil),                // 11: consort.state.v1.Site
-	(*ClosedDefinition)(nil),    // 12: consort.state.v1.ClosedDefinition
-	(*Content)(nil),             // 13: consort.state.v1.Content
-	(*Request)(nil),             // 14: consort.state.v1.Request
-	(*FragmentRecord)(nil),      // 15: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),    // 16: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),          // 17: consort.state.v1.Retraction
-	(*User)(nil),                // 18: consort.state.v1.User
-	(*Invitation)(nil),          // 19: consort.state.v1.Invitation
-	(*Group)(nil),               // 20: consort.state.v1.Group
-	(*Token)(nil),               // 21: consort.state.v1.Token
-	(*Session)(nil),             // 22: consort.state.v1.Session
-	(*Access)(nil),              // 23: consort.state.v1.Access
-	(*Usage)(nil),               // 24: consort.state.v1.Usage
-	(*AuditEntry)(nil),          // 25: consort.state.v1.AuditEntry
-	(*Sharing)(nil),             // 26: consort.state.v1.Sharing
-	(*Link)(nil),                // 27: consort.state.v1.Link
-	(*EndedJobs)(nil),           // 28: consort.state.v1.EndedJobs
-	(*command.Parameter)(nil),   // 29: consort.command.v1.Parameter
-	(*command.Input)(nil),       // 30: consort.command.v1.Input
-	(*command.Resources)(nil),   // 31: consort.command.v1.Resources
-	(*command.Retry)(nil),       // 32: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),  // 33: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),       // 34: consort.command.v1.Facts
-	(*command.File)(nil),        // 35: consort.command.v1.File
-	(*command.Output)(nil),      // 36: consort.command.v1.Output
-	(*command.BundleFile)(nil),  // 37: consort.command.v1.BundleFile
-	(*command.Result)(nil),      // 38: consort.command.v1.Result
-	(*command.Fragment)(nil),    // 39: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0), // 40: consort.command.v1.SetAccess.Kind
+	(OccurrenceRecord_Kind)(0),   // 0: consort.state.v1.OccurrenceRecord.Kind
+	(*Meta)(nil),                 // 1: consort.state.v1.Meta
+	(*Nodes)(nil),                // 2: consort.state.v1.Nodes
+	(*NodeInvitation)(nil),       // 3: consort.state.v1.NodeInvitation
+	(*RaftConfiguration)(nil),    // 4: consort.state.v1.RaftConfiguration
+	(*Job)(nil),                  // 5: consort.state.v1.Job
+	(*Failure)(nil),              // 6: consort.state.v1.Failure
+	(*Spec)(nil),                 // 7: consort.state.v1.Spec
+	(*External)(nil),             // 8: consort.state.v1.External
+	(*Attempt)(nil),              // 9: consort.state.v1.Attempt
+	(*ManifestPart)(nil),         // 10: consort.state.v1.ManifestPart
+	(*Results)(nil),              // 11: consort.state.v1.Results
+	(*Definition)(nil),           // 12: consort.state.v1.Definition
+	(*Site)(nil),                 // 13: consort.state.v1.Site
+	(*ClosedDefinition)(nil),     // 14: consort.state.v1.ClosedDefinition
+	(*Content)(nil),              // 15: consort.state.v1.Content
+	(*Request)(nil),              // 16: consort.state.v1.Request
+	(*FragmentRecord)(nil),       // 17: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),     // 18: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),           // 19: consort.state.v1.Retraction
+	(*User)(nil),                 // 20: consort.state.v1.User
+	(*Invitation)(nil),           // 21: consort.state.v1.Invitation
+	(*Group)(nil),                // 22: consort.state.v1.Group
+	(*Token)(nil),                // 23: consort.state.v1.Token
+	(*Session)(nil),              // 24: consort.state.v1.Session
+	(*Access)(nil),               // 25: consort.state.v1.Access
+	(*Usage)(nil),                // 26: consort.state.v1.Usage
+	(*AuditEntry)(nil),           // 27: consort.state.v1.AuditEntry
+	(*Sharing)(nil),              // 28: consort.state.v1.Sharing
+	(*Link)(nil),                 // 29: consort.state.v1.Link
+	(*EndedJobs)(nil),            // 30: consort.state.v1.EndedJobs
+	(*command.FeatureLevel)(nil), // 31: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),         // 32: consort.command.v1.Node
+	(*command.Comparison)(nil),   // 33: consort.command.v1.Comparison
+	(*command.Parameter)(nil),    // 34: consort.command.v1.Parameter
+	(*command.Input)(nil),        // 35: consort.command.v1.Input
+	(*command.Resources)(nil),    // 36: consort.command.v1.Resources
+	(*command.Retry)(nil),        // 37: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),   // 38: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),        // 39: consort.command.v1.Facts
+	(*command.File)(nil),         // 40: consort.command.v1.File
+	(*command.Output)(nil),       // 41: consort.command.v1.Output
+	(*command.BundleFile)(nil),   // 42: consort.command.v1.BundleFile
+	(*command.Result)(nil),       // 43: consort.command.v1.Result
+	(*command.Fragment)(nil),     // 44: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0),  // 45: consort.command.v1.SetAccess.Kind
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	4,  // 0: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	26, // 1: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	29, // 2: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	30, // 3: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	31, // 4: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	32, // 5: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	6,  // 6: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	33, // 7: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	34, // 8: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	35, // 9: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	36, // 10: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	37, // 11: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	29, // 12: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	38, // 13: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	39, // 14: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	0,  // 15: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	17, // 16: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	19, // 17: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	22, // 18: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	40, // 19: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	27, // 20: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	31, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	32, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	3,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
+	33, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	6,  // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
+	28, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	34, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	35, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	36, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	37, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	8,  // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	38, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	39, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	40, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	41, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	42, // 15: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	34, // 16: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	43, // 17: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	44, // 18: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	0,  // 19: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	19, // 20: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	21, // 21: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	24, // 22: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	45, // 23: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	29, // 24: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -3112,7 +3263,7 @@ func file_coordinator_state_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

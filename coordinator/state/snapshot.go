@@ -380,26 +380,37 @@ func (b *blockReader) readTrailer() (trailer, error) {
 	return t, nil
 }
 
-// Hash returns a SHA-256 of all keys and values except the Raft configuration. All nodes have the same hash at the same
-// applied index. It reads the whole state: use it for tests and checks.
-func (s *Store) Hash() ([]byte, error) {
+// Hash returns a SHA-256 of all keys and values except those of this node alone. All nodes have the same hash at the
+// same applied index. It reads the whole state.
+func (s *Snapshot) Hash(ctx context.Context) ([]byte, error) {
 	h := sha256.New()
-	err := s.View(func(v *View) error {
-		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
-			if item.Key()[0] == tagRaft {
-				return true, nil
-			}
-			return true, item.Value(func(value []byte) error {
-				h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(item.Key()))))
-				h.Write(item.Key())
-				h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(value))))
-				h.Write(value)
-				return nil
-			})
+	it := s.reader.NewIterator(badger.IteratorOptions{})
+	defer it.Close()
+	var record []byte
+	for it.Rewind(); it.Valid() && ctx.Err() == nil; it.Next() {
+		item := it.Item()
+		if tag := item.Key()[0]; tag == tagRaft || tag == tagScratch {
+			continue
+		}
+		record = append(binary.BigEndian.AppendUint64(record[:0], uint64(len(item.Key()))), item.Key()...)
+		err := item.Value(func(value []byte) error {
+			record = append(binary.BigEndian.AppendUint64(record, uint64(len(value))), value...)
+			return nil
 		})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("hash state: %w", err)
+		if err != nil {
+			return nil, fmt.Errorf("hash state: %w", err)
+		}
+		h.Write(record)
 	}
-	return h.Sum(nil), nil
+	return h.Sum(nil), ctx.Err()
+}
+
+// Hash returns the Hash of a snapshot of the current state.
+func (s *Store) Hash() ([]byte, error) {
+	current, err := s.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer current.Close()
+	return current.Hash(context.Background())
 }

@@ -80,6 +80,8 @@ type Config struct {
 	// Publish receives the events of each committed batch, in order, from the goroutine that applies. It must not block
 	// and must not call ApplyBatch. Nil: events are dropped.
 	Publish func([]Event)
+	// Marked receives the state as it is after a MarkState command, and must close it. It must not block. May be nil.
+	Marked func(*Snapshot)
 
 	// unsafeNoSync writes without syncs: faster tests, which do not cut the power.
 	unsafeNoSync bool

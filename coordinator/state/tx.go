@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/command"
 	"consort/shared/uws"
 )
 
@@ -35,7 +36,8 @@ type tx struct {
 	writeOrder []string          // the keys of writes
 	size       int               // bytes of all keys and values in writes
 
-	clusterMeta *Meta // id and authority of the cluster, when the command sets them
+	clusterMeta *Meta                 // id and authority of the cluster, when the command sets them
+	level       *command.FeatureLevel // when the command sets it
 	changes     []change
 	events      []Event
 

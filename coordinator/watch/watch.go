@@ -8,7 +8,10 @@
 // The hub does not store events for later subscribers.
 package watch
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Event reports that something changed. Its fields name what it is about; the others are empty.
 type Event struct {
@@ -39,11 +42,16 @@ func Site(name string) Topic { return Topic{'s', name} }
 type Hub struct {
 	mu     sync.Mutex
 	topics map[Topic]map[*Subscription]struct{}
-	closed bool
+	open   context.Context // ends with Close
+	close  context.CancelFunc
 }
 
 // New returns an empty hub.
-func New() *Hub { return &Hub{topics: make(map[Topic]map[*Subscription]struct{})} }
+func New() *Hub {
+	h := &Hub{topics: make(map[Topic]map[*Subscription]struct{})}
+	h.open, h.close = context.WithCancel(context.Background())
+	return h
+}
 
 // Publish wakes the subscriptions to the topics of the events. It never waits for a subscriber.
 func (h *Hub) Publish(events []Event) {
@@ -87,15 +95,18 @@ func (h *Hub) wakeAll() {
 func (h *Hub) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.closed = true
+	h.close()
 	h.wakeAll()
 }
 
 // Closed reports whether Close was called.
-func (h *Hub) Closed() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.closed
+func (h *Hub) Closed() bool { return h.open.Err() != nil }
+
+// UntilClosed returns a context that also ends with Close, for a request that waits at another node.
+func (h *Hub) UntilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(h.open, cancel)
+	return ctx, func() { stop(); cancel() }
 }
 
 // Len returns the number of subscriptions, counted once for each of their topics.
@@ -118,7 +129,7 @@ func (h *Hub) add(s *Subscription) {
 		}
 		h.topics[t][s] = struct{}{}
 	}
-	if h.closed {
+	if h.Closed() {
 		s.wake()
 	}
 }

@@ -77,7 +77,7 @@ func openEngine(ctx context.Context, dir string) (e *engine, err error) {
 	}
 	e.replica, err = replica.Open(replica.Config{
 		Dir: filepath.Join(dir, "raft"), Identity: id, Machine: machineOf{e.state}, Peer: e.port,
-		Bootstrap: []replica.Server{{ID: id.Node, Address: e.port.Addr().String()}},
+		Bootstrap: []replica.Member{{ID: id.Node, Address: e.port.Addr().String()}},
 		LastTime:  e.state.LastTime, Stamp: command.Stamp, Logger: log, Timeout: time.Minute,
 		LeaderStarted: func(term uint64, now time.Time) []byte {
 			data, _ := command.Encode(&command.Command{TimeUs: now.UnixMicro(), Principal: "leader",

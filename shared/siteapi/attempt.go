@@ -96,9 +96,12 @@ type StoredLog struct {
 	Proof  string `json:"proof"` // proves that this attempt uploaded the content; its hash alone is no proof
 }
 
+// LiveLogAgain as the next offset asks the agent to send a growing log as if a user had just begun to read it.
+const LiveLogAgain = -1
+
 // LiveLogAnswer is the response to a part of a growing log.
 type LiveLogAnswer struct {
-	Next     int64 `json:"next"`     // offset of the next part
+	Next     int64 `json:"next"`     // offset of the next part, or LiveLogAgain
 	Watching bool  `json:"watching"` // false: no user reads the log; stop sending it
 }
 

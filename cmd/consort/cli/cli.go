@@ -123,7 +123,7 @@ Environment variables, used where the flag is not given:
 		cmd.GroupID = groupAccounts
 		root.AddCommand(cmd)
 	}
-	root.AddCommand(a.versionCommand())
+	root.AddCommand(a.clusterCommand(), a.versionCommand())
 	return root
 }
 

@@ -104,7 +104,6 @@ func (s *standalone) startCoordinator(t testing.TB, failpoint string) {
 	writeFile(t, config, fmt.Sprintf(`data = "coordinator"
 http = %q
 sftp = %q
-peer = "127.0.0.1:0"
 examples = true
 definitions = ["definitions"]
 %s

@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/accounts"
 	"consort/coordinator/agentfile"
 	"consort/coordinator/auth"
+	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
@@ -111,6 +112,7 @@ var rules = []rule{
 	{provenance.ErrNotFound, http.StatusNotFound, "not-found"},
 	{sites.ErrNotFound, http.StatusNotFound, "not-found"},
 	{agentfile.ErrNone, http.StatusNotFound, "not-found"},
+	{cluster.ErrRefused, http.StatusConflict, "conflict"},
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},
 	{jobs.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
@@ -47,6 +48,7 @@ type Config struct {
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
 	Notices     *notify.Service
+	Nodes       *cluster.Service
 	Version     string
 	Program     *agentfile.Finder // the program consort-agent
 	// Cluster returns the id and the authority of the cluster.
@@ -78,6 +80,7 @@ func (h *Handlers) AddRoutes(root fiber.Router) {
 	r.Post("/sites", h.addSite)
 	r.Delete("/sites/:name", h.revokeSite)
 	h.addAccountRoutes(r)
+	h.addClusterRoutes(r)
 	r.Get("/definitions", h.listDefinitions)
 	r.Get("/definitions/:name", h.getDefinition)
 }

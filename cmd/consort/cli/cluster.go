@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/userapi"
+)
+
+func (a *App) clusterCommand() *cobra.Command {
+	cmd := commandGroup("cluster", "Add, check and remove coordinators",
+		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. These commands need the
+token of an operator, and can use any node as the server. docs/operating.md has the procedures.`,
+		a.clusterStatusCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(),
+		a.clusterUpgradeCommand(), a.clusterVerifyCommand())
+	cmd.GroupID = GroupServe
+	return cmd
+}
+
+// operate returns the function of a command that makes one call as an operator. The answer is printed as JSON, or by show.
+func operate[A any](
+	a *App, call func(c *userapi.Client, ctx context.Context, argument string) (A, error), show func(A) error,
+) runFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := a.client()
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		answer, err := call(c, cmd.Context(), strings.Join(args, ""))
+		if err != nil {
+			return adviseOperator(err)
+		}
+		if a.output == jsonFormat {
+			return a.printJSON(answer)
+		}
+		return show(answer)
+	}
+}
+
+func (a *App) clusterStatusCommand() *cobra.Command {
+	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.Cluster, error) {
+		return c.Cluster(ctx)
+	}
+	return command("status", "List the nodes and their problems",
+		`List the nodes as the server sees them, and below them what needs attention. This also works without a leader.
+
+APPLIED is the last change that a node has stored. CLOCK is how far its clock is ahead of the server's.`,
+		"  consort cluster status\n  consort cluster status -o json", argumentCount(0, 0), operate(a, call, a.printCluster))
+}
+
+func (a *App) printCluster(status *userapi.Cluster) error {
+	var rows [][]string
+	for _, n := range status.Nodes {
+		row := []string{n.ID, n.Address, roleText(n), "none", "", n.Version, "", ""}
+		if n.Reachable {
+			row[3], row[4], row[6], row[7] = "now", fmt.Sprint(n.Applied), bytesText(int64(n.Free)), fmt.Sprintf("%+.2f s", n.Clock)
+		} else if n.Contact != nil {
+			row[3] = fmt.Sprint(time.Duration(*n.Contact)*time.Second, " ago")
+		}
+		rows = append(rows, row)
+	}
+	heading := []string{"NODE", "ADDRESS", "ROLE", "CONTACT", "APPLIED", "VERSION", "FREE", "CLOCK"}
+	if err := a.printTable(heading, rows); err != nil {
+		return err
+	}
+	text := fmt.Sprintf("\nCluster %s at feature level %d, as node %s sees it.\n", status.ID, status.Level, status.SeenBy)
+	for _, problem := range status.Problems {
+		text += "Attention: " + problem + "\n"
+	}
+	_, err := fmt.Fprint(a.Out, safeText(text))
+	return err
+}
+
+func roleText(n userapi.Node) string {
+	switch {
+	case n.Leader:
+		return "leader"
+	case n.Voter:
+		return "voter"
+	}
+	return "joining"
+}
+
+func (a *App) clusterInviteCommand() *cobra.Command {
+	var life time.Duration
+	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.NodeInvitation, error) {
+		if life < time.Second {
+			return nil, errors.New("--valid-for must be at least one second")
+		}
+		return c.InviteNode(ctx, userapi.InviteNode{LifeSeconds: int64(life.Seconds())})
+	}
+	cmd := command("invite", "Invite a new node",
+		`Print the line to run on the new host; with -q, print only its token. The token is for one node. Keep it secret: whoever
+uses it gets the keys and all data of the cluster.`,
+		"  consort cluster invite\n  token=$(consort cluster invite -q)", argumentCount(0, 0),
+		operate(a, call, func(i *userapi.NodeInvitation) error {
+			a.notify("Run this on the new host before %s UTC. Its data folder must be empty:", timeText(i.Expires))
+			line := i.Token
+			if !a.quiet {
+				line = "consort coordinator --config /etc/consort/coordinator.toml --join " + i.Token
+			}
+			_, err := fmt.Fprintln(a.Out, safeLine(line))
+			return err
+		}))
+	cmd.Flags().DurationVar(&life, "valid-for", time.Hour, "`time` in which the token must be used")
+	return cmd
+}
+
+func (a *App) clusterRemoveCommand() *cobra.Command {
+	call := func(c *userapi.Client, ctx context.Context, node string) (string, error) {
+		return node, c.RemoveNode(ctx, node)
+	}
+	return command("remove NODE", "Remove a node for ever",
+		`Remove a node, named by its id or address. It stops, and cannot start again with its data folder. The command refuses
+if the remaining nodes could not work.`,
+		"  consort cluster remove c.example.org:7000", argumentCount(1, 1), operate(a, call, func(node string) error {
+			a.notify("Node %s is removed. Delete its data folder: it has the keys of the cluster.", node)
+			return nil
+		}))
+}
+
+func (a *App) clusterTransferCommand() *cobra.Command {
+	return command("transfer [NODE]", "Make another node the leader",
+		`Make the node with this id or address the leader, or without NODE any other one. Requests wait meanwhile, and none
+fails. A leader that is stopped with SIGTERM does this by itself.`,
+		"  consort cluster transfer\n  consort cluster transfer b.example.org:7000", argumentCount(0, 1),
+		operate(a, (*userapi.Client).Transfer, func(t *userapi.Transfer) error {
+			a.notify("Node %s leads.", t.Node)
+			return nil
+		}))
+}
+
+func (a *App) clusterUpgradeCommand() *cobra.Command {
+	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.Upgrade, error) {
+		return c.Upgrade(ctx)
+	}
+	return command("upgrade", "Begin to use the features of a new version",
+		`Raise the feature level after all nodes have got a new version. Without this command, it rises a day later. Until then
+you can go back to the old version; afterwards you cannot.`,
+		"  consort cluster upgrade", argumentCount(0, 0), operate(a, call, func(u *userapi.Upgrade) error {
+			if u.Level == u.Before {
+				a.notify("The cluster already has feature level %d, the highest that its nodes know.", u.Level)
+			} else {
+				a.notify("The feature level rose from %d to %d.", u.Before, u.Level)
+			}
+			return nil
+		}))
+}
+
+func (a *App) clusterVerifyCommand() *cobra.Command {
+	var result *userapi.Comparison
+	compare := operate(a, func(c *userapi.Client, ctx context.Context, _ string) (_ *userapi.Comparison, err error) {
+		result, err = c.CompareStates(ctx)
+		return result, err
+	}, a.printComparison)
+	return command("verify", "Check that all nodes have the same state",
+		`Compare the hashes of the states of all nodes after the same change. The cluster continues to work meanwhile. The
+command fails if a node differs or does not answer.`,
+		"  consort cluster verify", argumentCount(0, 0), func(cmd *cobra.Command, args []string) error {
+			switch err := compare(cmd, args); {
+			case err != nil:
+				return err
+			case slices.ContainsFunc(result.Nodes, func(n userapi.NodeHash) bool { return n.Differs }):
+				return errors.New(`the states differ; see "Alarms" in docs/operating.md`)
+			case !result.Equal:
+				return errors.New("not all nodes have answered; the others have the same state")
+			}
+			a.notify("All nodes have the same state after change %d.", result.Index)
+			return nil
+		})
+}
+
+func (a *App) printComparison(c *userapi.Comparison) error {
+	var rows [][]string
+	for _, n := range c.Nodes {
+		verdict := cmp.Or(n.Problem, "same")
+		if n.Differs {
+			verdict = "DIFFERS"
+		}
+		rows = append(rows, []string{n.ID, fmt.Sprintf("%.16s", n.Hash), verdict})
+	}
+	return a.printTable([]string{"NODE", "HASH", "RESULT"}, rows)
+}

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/shared/userapi"
+)
+
+// upgradeAfter is how long all nodes must have run a new version before its feature level begins by itself.
+const upgradeAfter = 24 * time.Hour
+
+// Upgrade raises the feature level to that of the nodes' programs. Older programs cannot be used after that.
+func (s *Service) Upgrade(ctx context.Context, p auth.Principal) (userapi.Upgrade, error) {
+	if err := s.cfg.Guard.Allow(p, auth.ManageCluster, auth.Cluster); err != nil {
+		return userapi.Upgrade{}, err
+	}
+	return s.upgrade(ctx, change{By: p})
+}
+
+// upgradeAsLeader asks the nodes instead of reading their records: one may have got its old program back.
+func (s *Service) upgradeAsLeader(ctx context.Context, c change) (userapi.Upgrade, error) {
+	if err := s.changing.Acquire(ctx, 1); err != nil {
+		return userapi.Upgrade{}, err
+	}
+	defer s.changing.Release(1)
+	level, err := commonLevel(s.askAll(ctx))
+	result := userapi.Upgrade{Before: s.cfg.State.Level(), Level: level}
+	if err != nil || level <= result.Before {
+		return result, err
+	}
+	s.cfg.Logger.Info("the feature level rises", "level", level)
+	_, err = command.Do(ctx, s.cfg.Log, c.By.Command(&command.FeatureLevel{Level: level, Version: s.cfg.Self.Version}))
+	return result, err
+}
+
+// commonLevel returns the highest level that a node knows. It fails unless all nodes know it.
+func commonLevel(nodes []node) (level uint32, err error) {
+	for _, n := range nodes {
+		if !n.reachable {
+			return 0, refuse("node %s does not answer, so its version is unknown; start or remove it first", n.ID)
+		}
+		level = max(level, n.Level)
+	}
+	for _, n := range nodes {
+		if n.Level < level {
+			return 0, refuse("node %s runs version %s, which does not know feature level %d; upgrade it first",
+				n.ID, n.Version, level)
+		}
+	}
+	return level, nil
+}
+
+func (s *Service) upgradeIfDue(ctx context.Context) {
+	for _, n := range s.Nodes() {
+		if n.Level <= s.cfg.State.Level() || s.cfg.Now().Sub(time.UnixMicro(n.LevelSinceUs)) < upgradeAfter {
+			return
+		}
+	}
+	if _, err := s.upgradeAsLeader(ctx, change{By: auth.Principal{Name: command.PrincipalLeader}}); err != nil {
+		s.cfg.Logger.Warn("raise the feature level; will try again", "error", err)
+	}
+}

@@ -1,0 +1,127 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"consort/coordinator/content"
+	"consort/coordinator/replica"
+	"consort/shared/retry"
+)
+
+const (
+	// readyTimeout is how long /readyz waits for the proof that the node is up to date.
+	readyTimeout = 2 * time.Second
+	// startWait is how long a request waits for a node that starts.
+	startWait = 5 * time.Second
+)
+
+var errStarting = fmt.Errorf("this node is starting: %w", replica.ErrNotLeader)
+
+// enterCluster waits until this node has caught up and is a voter, however long the other nodes are off. Then it adds
+// the tokens and definitions of its configuration.
+func (s *Server) enterCluster(ctx context.Context) error {
+	var watcher sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	var failure error
+	watcher.Go(func() {
+		failure = s.Wait(ctx)
+		cancel()
+	})
+
+	err := s.enterOnce(ctx)
+	for isTransient(err) && retry.Sleep(ctx, 100*time.Millisecond) == nil {
+		s.cfg.Logger.Warn("this node is not ready: it waits for most voters, or catches up", "reason", err)
+		err = s.enterOnce(ctx)
+	}
+	cancel()
+	watcher.Wait()
+	if failure != nil {
+		return failure
+	}
+	if err == nil {
+		close(s.started)
+	}
+	return err
+}
+
+func (s *Server) enterOnce(ctx context.Context) error {
+	if err := s.nodes.Announce(ctx); err != nil {
+		return err
+	}
+	err := s.accounts.AddConfigured(ctx, s.cfg.Auth.Tokens)
+	if err == nil && s.cfg.Auth.Anonymous && !s.cfg.Auth.AnonymousOperator && !s.cfg.UnlimitedAnonymous {
+		err = s.accounts.LimitAnonymous(ctx)
+	}
+	if errors.Is(err, content.ErrDiskLow) { // the node must work, so that users can delete jobs
+		s.cfg.Logger.Error("new tokens of the configuration, or the limit of anonymous callers, are not added", "error", err)
+	} else if err != nil {
+		return err
+	}
+	err = s.definitions.PublishAll(ctx, s.cfg.Definitions...)
+	if errors.Is(err, content.ErrDiskLow) {
+		s.cfg.Logger.Error("new definitions are not published", "error", err)
+		return nil
+	}
+	return err
+}
+
+// isTransient reports whether the next try may succeed.
+func isTransient(err error) bool {
+	for _, transient := range []error{
+		context.Canceled, context.DeadlineExceeded,
+		replica.ErrNotLeader, replica.ErrUnknown, replica.ErrOverloaded, replica.ErrStopped,
+	} {
+		if errors.Is(err, transient) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Server) hasStarted() bool {
+	select {
+	case <-s.started:
+		return true
+	default:
+		return false
+	}
+}
+
+// catchUp is called before each request. See replicatedLog.beginRequest.
+func (s *Server) catchUp(ctx context.Context) (context.Context, error) {
+	if !s.hasStarted() {
+		select {
+		case <-s.started:
+		case <-time.After(startWait):
+			return nil, errStarting
+		case <-ctx.Done():
+			return nil, errStarting
+		}
+	}
+	return s.log.beginRequest(ctx)
+}
+
+// ready returns why this node cannot answer requests, or nil if it can. It makes a linearizable read, which takes the
+// same way to the leader as changes.
+func (s *Server) ready() error {
+	if !s.hasStarted() {
+		return errStarting
+	}
+	if err := s.replica.Ready(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), readyTimeout)
+	defer cancel()
+	if err := s.replica.WaitRead(ctx); err != nil {
+		return err
+	}
+	soft, _, err := s.files.LowSpace()
+	if err == nil && soft {
+		err = content.ErrDiskLow
+	}
+	return err
+}

@@ -1,0 +1,112 @@
+package userapi
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Cluster is the answer to GET /api/v1/cluster: the coordinators, as one of them sees them. It needs no leader.
+type Cluster struct {
+	ID       string   `json:"id"`
+	SeenBy   string   `json:"seenBy"` // id of the node that answers
+	Level    uint32   `json:"level"`  // feature level
+	Nodes    []Node   `json:"nodes"`
+	Problems []string `json:"problems"` // what the operator should know, in sentences
+}
+
+// Node is a member of the cluster. If it does not answer, the values are those of its last answer.
+type Node struct {
+	ID        string   `json:"id"`
+	Address   string   `json:"address"` // for other nodes
+	URL       string   `json:"url"`     // for clients
+	Leader    bool     `json:"leader"`
+	Voter     bool     `json:"voter"`
+	Reachable bool     `json:"reachable"`
+	Contact   *float64 `json:"contact"` // seconds since its last answer; null: none since the start of SeenBy
+	Applied   uint64   `json:"applied"` // index of the last entry in its state
+	Version   string   `json:"version"`
+	Level     uint32   `json:"level"` // the highest feature level that it knows
+	Free      uint64   `json:"free"`  // bytes on its disk
+	Clock     float64  `json:"clock"` // seconds by which its clock is ahead of that of SeenBy
+}
+
+// InviteNode is the body of POST /api/v1/cluster/invitations.
+type InviteNode struct {
+	LifeSeconds int64 `json:"lifeSeconds,omitempty"` // default: an hour
+}
+
+// NodeInvitation lets one node join the cluster.
+type NodeInvitation struct {
+	Token   string    `json:"token"`
+	Expires time.Time `json:"expires"`
+}
+
+// Transfer is the body of POST /api/v1/cluster/transfer, and its answer.
+type Transfer struct {
+	Node string `json:"node,omitempty"` // id or address of the new leader; default: any other voter
+}
+
+// Upgrade is the answer to POST /api/v1/cluster/upgrade.
+type Upgrade struct {
+	Before uint32 `json:"before"`
+	Level  uint32 `json:"level"`
+}
+
+// Comparison is the answer to POST /api/v1/cluster/verify.
+type Comparison struct {
+	Index uint64     `json:"index"` // of the entry after which the states were hashed
+	Equal bool       `json:"equal"` // all members have answered, with the same hash
+	Nodes []NodeHash `json:"nodes"`
+}
+
+// NodeHash is the hash of a node's state, or why it is missing.
+type NodeHash struct {
+	ID      string `json:"id"`
+	Hash    string `json:"hash,omitempty"`
+	Differs bool   `json:"differs"` // from that of most nodes
+	Problem string `json:"problem,omitempty"`
+}
+
+// Cluster returns the status of the coordinators.
+func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
+	status := new(Cluster)
+	return status, c.getJSON(ctx, "/cluster", nil, status)
+}
+
+// InviteNode creates an invitation for a new coordinator.
+func (c *Client) InviteNode(ctx context.Context, body InviteNode) (*NodeInvitation, error) {
+	return postCluster[NodeInvitation](ctx, c, "invitations", body)
+}
+
+// RemoveNode removes a coordinator, named by its id or address.
+func (c *Client) RemoveNode(ctx context.Context, node string) error {
+	return c.sendJSON(ctx, http.MethodDelete, "/cluster/nodes/"+url.PathEscape(node), nil, nil)
+}
+
+// Transfer makes another coordinator the leader.
+func (c *Client) Transfer(ctx context.Context, node string) (*Transfer, error) {
+	return postCluster[Transfer](ctx, c, "transfer", Transfer{node})
+}
+
+// Upgrade raises the feature level to the highest that the coordinators know.
+func (c *Client) Upgrade(ctx context.Context) (*Upgrade, error) {
+	return postCluster[Upgrade](ctx, c, "upgrade", nil)
+}
+
+// CompareStates compares the states of all coordinators.
+func (c *Client) CompareStates(ctx context.Context) (*Comparison, error) {
+	return postCluster[Comparison](ctx, c, "verify", nil)
+}
+
+// postCluster sends a request that does no harm if it is repeated.
+func postCluster[A any](ctx context.Context, c *Client, action string, body any) (*A, error) {
+	answer := new(A)
+	r, err := c.jsonRequest(http.MethodPost, "/cluster/"+action, body, answer)
+	if err != nil {
+		return nil, err
+	}
+	r.repeatable = true
+	return answer, c.do(ctx, r)
+}
