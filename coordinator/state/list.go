@@ -151,7 +151,8 @@ type mergedList struct {
 	*reader
 	sources []jobSource
 	query   ListQuery
-	search  []searchWord // of the query
+	search  []searchWord   // of the query
+	words   *scan.Iterator // that the sources of a search share; nil if no word is looked up
 }
 
 // openList opens the sources of a query, with at most activeLimit jobs of each phase that is not final; 0 is no
@@ -187,7 +188,8 @@ func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList,
 		return l, nil
 	}
 	if words := lookedUp(l.search, slices.Contains(endedPhases, string(uws.Archived))); len(words) > 0 {
-		if l.sources, err = openSearch(l.Txn, q, words, from); err != nil {
+		l.words = l.Scan(prefixWords(q))
+		if l.sources, err = openSearch(l.Txn, l.words, q, words, from); err != nil {
 			l.close()
 			return nil, err
 		}
@@ -251,6 +253,9 @@ func (l *mergedList) searchesID(id string) bool {
 
 func (l *mergedList) close() {
 	l.closeSources()
+	if l.words != nil {
+		l.words.Close()
+	}
 	l.release()
 }
 

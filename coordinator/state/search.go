@@ -16,7 +16,8 @@ const (
 	maxSearchedKeys = 2_000 // read for one word, to find all its jobs
 	sampledJobs     = 200   // keys read for one word, to see how rare it is
 	maxSearchedIDs  = 200   // jobs read whose id begins with a word
-	maxMergedWords  = 16    // words of jobs that begin with the same letters, each with its own iterator
+	maxMergedWords  = 200   // words of jobs that begin with the same letters
+	maxMergedCodes  = 16    // codes whose name has a word, each with its own iterator
 	maxIndexedWords = 3     // words of the search that are looked up, the longest first
 )
 
@@ -105,26 +106,26 @@ func (s *foundSource) close()   {}
 //   - If few different words begin like a searched one, their lists are merged, with those of codes with such a name.
 //     Of several searched words, the rarest is used.
 //   - If many different words begin like it, but few jobs have them, their keys are read and sorted.
-func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]jobSource, error) {
-	r := &wordReader{txn: txn, query: q, prefix: prefixWords(q), codes: codesOf(txn, q),
-		it: txn.Scan(prefixWords(q))}
-	defer r.it.Close()
+//
+// it is an iterator over prefixWords(q). The sources use it, so the caller closes it after them.
+func openSearch(txn *scan.Txn, it *scan.Iterator, q ListQuery, search []searchWord, from int64) ([]jobSource, error) {
+	r := &wordReader{txn: txn, query: q, from: from, prefix: prefixWords(q), codes: codesOf(txn, q), it: it}
 
-	var rarest []key
+	var rarest wordLists
 	var rarestUs int64
 	var others []*searchWord
 	for i := range search {
-		prefixes, few := r.wordsLike(&search[i])
+		lists, few := r.wordsLike(&search[i])
 		if !few {
 			others = append(others, &search[i])
 			continue
 		}
-		switch us := r.sampleEnd(prefixes, from); {
+		switch us := r.sampleEnd(lists); {
 		case us == 0:
 			// The empty source means no match. Without any source, the caller would search all jobs.
-			return append(r.openLists(prefixes, from), new(foundSource)), nil
-		case rarest == nil || us < rarestUs:
-			rarest, rarestUs = prefixes, us
+			return append(r.openLists(lists), new(foundSource)), nil
+		case rarestUs == 0 || us < rarestUs:
+			rarest, rarestUs = lists, us
 		}
 	}
 
@@ -143,20 +144,30 @@ func openSearch(txn *scan.Txn, q ListQuery, search []searchWord, from int64) ([]
 			return []jobSource{&source}, nil
 		}
 	}
-	return r.openLists(rarest, from), nil
+	return r.openLists(rarest), nil
 }
 
-func (r *wordReader) openLists(prefixes []key, from int64) (sources []jobSource) {
-	for _, prefix := range prefixes {
-		sources = append(sources, openKeySource(r.txn, prefix, from, r.query.AfterUs))
+// wordLists are the lists of the jobs that match a searched word.
+type wordLists struct {
+	codes []key        // prefixes
+	words []wordSource // at their first job
+}
+
+// openLists returns new sources that begin at the first job of each list.
+func (r *wordReader) openLists(lists wordLists) (sources []jobSource) {
+	for _, prefix := range lists.codes {
+		sources = append(sources, openKeySource(r.txn, prefix, r.from, r.query.AfterUs))
+	}
+	for _, word := range lists.words {
+		sources = append(sources, &word) // a copy
 	}
 	return sources
 }
 
 // sampleEnd returns when the last of the first sampledJobs jobs of some lists was created: the earlier, the rarer are
 // their words. It returns 0 if they have fewer jobs.
-func (r *wordReader) sampleEnd(prefixes []key, from int64) (createdUs int64) {
-	l := mergedList{sources: r.openLists(prefixes, from)}
+func (r *wordReader) sampleEnd(lists wordLists) (createdUs int64) {
+	l := mergedList{sources: r.openLists(lists)}
 	defer l.closeSources()
 	for range sampledJobs {
 		var source jobSource
@@ -172,6 +183,7 @@ func (r *wordReader) sampleEnd(prefixes []key, from int64) (createdUs int64) {
 type wordReader struct {
 	txn    *scan.Txn
 	query  ListQuery
+	from   int64    // the searched jobs were created before this time
 	codes  []string // names of the codes that the searched jobs can have
 	prefix key      // of all words of the searched jobs
 	it     *scan.Iterator
@@ -233,30 +245,88 @@ func findByID(txn *scan.Txn, id string) (found []FoundJob, complete bool, err er
 	return found, true, nil
 }
 
-// wordsLike returns the prefixes of the words in the index that match a word, and of the lists of codes that do. few is
-// false if there are too many, or if the word may also be an id or the SHA-256 of a result.
-func (r *wordReader) wordsLike(word *searchWord) (prefixes []key, few bool) {
+// wordsLike returns the lists of the words in the index that match a word, and of the codes that do. few is false if
+// there are too many, or if the word may also be an id or the SHA-256 of a result.
+func (r *wordReader) wordsLike(word *searchWord) (lists wordLists, few bool) {
 	if word.id != "" || len(word.made) > 0 {
-		return nil, false
+		return wordLists{}, false
 	}
 	for _, name := range r.codes {
 		if word.matchesCode(name) {
 			ofCode := r.query
 			ofCode.Definition = name
-			prefixes = append(prefixes, prefixList(ofCode))
+			lists.codes = append(lists.codes, prefixList(ofCode))
 		}
 	}
 	for _, start := range word.starts {
 		prefix := slices.Clone(r.prefix).raw(start)
 		for r.it.Seek(prefix); r.it.ValidForPrefix(prefix); {
-			if len(prefixes) >= maxMergedWords {
-				return nil, false
+			if len(lists.words) == maxMergedWords {
+				return wordLists{}, false
 			}
-			k := r.it.Item().KeyCopy(nil)
-			one := key(k[:len(k)-jobTail])
-			prefixes = append(prefixes, one)
-			r.it.Seek(append(slices.Clone(one[:len(one)-1]), one[len(one)-1]+1)) // after all keys of this word
+			lists.words = append(lists.words, r.nextWord())
 		}
 	}
-	return prefixes, len(prefixes) <= maxMergedWords
+	return lists, len(lists.codes) <= maxMergedCodes
+}
+
+// nextWord returns the jobs of the word at whose first key the iterator is, and moves to the next word.
+func (r *wordReader) nextWord() wordSource {
+	k := r.it.Item().KeyCopy(nil)
+	end := len(k) - jobTail
+	s := wordSource{it: r.it, prefix: k[:end], afterUs: r.query.AfterUs}
+	if _, createdUs := parseJobTail(k[end:]); createdUs >= r.from {
+		s.seek(r.from)
+	}
+	s.read(minWordBatch)
+
+	if r.it.ValidForPrefix(s.prefix) {
+		r.it.Seek(append(slices.Clone(k[:end-1]), k[end-1]+1)) // after all keys of this word
+	}
+	return s
+}
+
+// A wordSource reads few keys at first, because a page needs few jobs of most words. Then it doubles their number.
+const (
+	minWordBatch = 4
+	maxWordBatch = 256
+)
+
+// wordSource has the jobs of one word of the index, down to those created after a time. All words of a search share an
+// iterator, because opening one costs much more than moving it. A copy of a source advances independently.
+type wordSource struct {
+	foundSource // the rest of the last batch
+
+	it        *scan.Iterator
+	prefix    key
+	afterUs   int64
+	nextBatch int // number of keys; 0 at the end of the list
+}
+
+func (s *wordSource) advance() {
+	createdUs, _, _ := s.first()
+	s.foundSource.advance()
+	if len(s.foundSource) == 0 && s.nextBatch > 0 {
+		s.seek(createdUs)
+		s.read(s.nextBatch)
+	}
+}
+
+// seek moves the iterator to the newest job that was created before a time.
+func (s *wordSource) seek(from int64) { s.it.Seek(slices.Clone(s.prefix).newest(from - 1)) }
+
+// read reads a batch of at most n jobs, from where the iterator is.
+func (s *wordSource) read(n int) {
+	s.foundSource, s.nextBatch = make(foundSource, 0, n), 0
+	for ; s.it.ValidForPrefix(s.prefix); s.it.Next() {
+		job, createdUs := parseJobTail(s.it.Item().Key()[len(s.prefix):])
+		if createdUs <= s.afterUs {
+			return
+		}
+		s.foundSource = append(s.foundSource, FoundJob{Job: job, CreatedUs: createdUs})
+		if len(s.foundSource) == n {
+			s.nextBatch = min(2*n, maxWordBatch)
+			return
+		}
+	}
 }

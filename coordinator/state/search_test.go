@@ -263,3 +263,33 @@ func TestFrequentWords(t *testing.T) {
 		}
 	}
 }
+
+// TestSearchStartOfManyWords checks a search that many words and many jobs match, but none of the newest jobs. Each
+// page must be full, so no other jobs were read.
+func TestSearchStartOfManyWords(t *testing.T) {
+	w := newTestStore(t).setUp()
+	const matching, limit = maxSearchedKeys/2 + 100, 100 // each job has two keys
+	var batch []Entry
+	var want []string
+	for n := range matching + maxPageReads {
+		c := createJob(n)
+		c.Label = "night 8"
+		if n < matching {
+			c.Label = fmt.Sprintf("night 7%02d, field 7%d", n%100, n/500)
+			want = append(want, c.Id)
+		}
+		batch = append(batch, w.entry(command.New("", c)))
+	}
+	if _, err := w.s.ApplyBatch(batch); err != nil {
+		t.Fatal(err)
+	}
+	slices.Reverse(want)
+
+	q := ListQuery{Owner: "alice", Search: "night 7", Limit: limit}
+	got, pages := w.pages(q)
+	diff(t, want, got)
+	diff(t, matching/limit, pages)
+
+	q.Limit, q.AfterUs = 0, w.head(jobID(10)).CreatedUs
+	diff(t, want[:matching-11], w.list(q))
+}
