@@ -6,12 +6,14 @@ TOOLS   := $(CURDIR)/.cache/bin
 # The race detector needs a C compiler; a machine without one runs the tests without it.
 RACE    := $(if $(shell command -v $$(go env CC)),-race)
 
-# From this number, the test of faulty sites makes its random choices.
+# From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
+# How long clusters are tested under faults.
+SOAKTIME ?= 15m
 
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test soak lint generate bench fuzz clean
+.PHONY: run build test soak soak-cluster lint generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -22,11 +24,14 @@ build: ## bin/consort and bin/consort-agent, static
 test: $(TOOLS)/gotestsum ## all tests with the race detector; the output ends with a summary
 	CGO_ENABLED=$(if $(RACE),1,0) $(TOOLS)/gotestsum --format pkgname --hide-summary=skipped -- $(RACE) -timeout 60m ./...
 
-soak: $(TOOLS)/gotestsum ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; 30 minutes
+soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; 50 minutes
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestFaults ./cmd/consort/worldtest -soak -seed $(SEED)
+
+soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
+	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## gofmt, vet, staticcheck, unreachable code, generated code that is out of date
 	@files=$$(git ls-files '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }

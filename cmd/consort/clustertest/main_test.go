@@ -1,0 +1,46 @@
+package clustertest
+
+import (
+	"context"
+	"flag"
+	"os"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"consort/coordinator/coordtest"
+)
+
+var (
+	soak     = flag.Bool("soak", false, "run the tests in full, and check how long outages are")
+	duration = flag.Duration("duration", 0, "with -soak: how long TestHistories begins new rounds")
+	seed     = flag.Uint64("seed", 1, "with -soak: the number from which faults and their nodes are chosen")
+	only     = flag.String("faults", "", "regular expression: TestHistories causes only these faults")
+)
+
+// waitLimit is long, because a slow machine is no error.
+const waitLimit = 2 * time.Minute
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m, append(coordtest.KnownLeaks(), goleak.Cleanup(func(code int) {
+		_ = os.RemoveAll(programDir)
+		os.Exit(code)
+	}))...)
+}
+
+// pause limits the rate of a loop. It returns false if ctx has ended.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,104 @@
+package clustertest
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+)
+
+// setup is a deployment with a number of nodes.
+type setup struct {
+	name   string
+	deploy func(t *testing.T, size int) deployment
+	size   int
+	short  string // regular expression: the faults without -soak; empty: the setup is only for -soak
+}
+
+var setups = []setup{
+	{"process3", newInProcess, 3, "."},
+	{"process5", newInProcess, 5, "kill of one|partition|membership"},
+	{"programs3", newPrograms, 3, "."},
+	{"programs5", newPrograms, 5, ""},
+}
+
+func (s setup) newLoad(t *testing.T) *load {
+	return newLoad(newCluster(t, s.deploy(t, s.size), s.size))
+}
+
+// TestHistories causes each kind of fault at the leader. With -soak, order and nodes are random, and it begins new
+// rounds until the time is over.
+func TestHistories(t *testing.T) {
+	total := newSummary()
+	end := time.Now().Add(*duration)
+	for round := *seed; !t.Failed(); round++ {
+		for _, s := range setups {
+			if *soak || s.short != "" {
+				t.Run(s.name, func(t *testing.T) { s.runFaults(t, round, total) })
+			}
+		}
+		if time.Now().After(end) {
+			break
+		}
+	}
+	t.Log(total)
+}
+
+func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
+	l := s.newLoad(t)
+	l.noUploads.Store(1)
+	l.begin(3 * s.size)
+
+	_, hasPrograms := l.deployment.(*programs)
+	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+		return f.onlyPrograms && !hasPrograms || !regexp.MustCompile(*only).MatchString(f.name) ||
+			!*soak && !regexp.MustCompile(s.short).MatchString(f.name)
+	})
+	random := rand.New(rand.NewPCG(seed, uint64(s.size)))
+	if *soak {
+		t.Logf("seed %d", seed)
+		random.Shuffle(len(chosen), func(i, j int) { chosen[i], chosen[j] = chosen[j], chosen[i] })
+	}
+
+	for _, f := range chosen {
+		node := l.leader()
+		if *soak && random.IntN(3) == 0 {
+			node = l.others(node)[random.IntN(s.size-1)]
+		}
+		total.addFault(f, l.suffer(f, node))
+	}
+	l.finish()
+	total.addRun(l)
+}
+
+// TestLeaderChanges kills the leader 20 times while 16 users work, and transfers the lead as often. Without -soak, it
+// does each three times.
+func TestLeaderChanges(t *testing.T) {
+	l := newLoad(newCluster(t, newPrograms(t, 3), 3))
+	l.begin(16)
+	times := 3
+	if *soak {
+		times = 20
+	}
+
+	total := newSummary()
+	kill, transfer := fault{name: "kill of the leader", cause: killOne}, fault{name: "transfer", cause: transferAway}
+	for _, f := range []fault{transfer, kill} {
+		for range times {
+			total.addFault(f, l.suffer(f, l.leader()))
+		}
+	}
+	l.finish()
+	total.addRun(l)
+	t.Log(total)
+
+	limit := func(what string, got, limit time.Duration) {
+		if *soak && got > limit {
+			t.Errorf("the %s is %v; the limit is %v", what, got, limit)
+		}
+	}
+	limit("median outage after a kill", median(total.outages[kill.name]), 1500*time.Millisecond)
+	limit("longest outage after a kill", slices.Max(total.outages[kill.name]), 5*time.Second)
+	limit("longest outage in a transfer", slices.Max(total.outages[transfer.name]), 200*time.Millisecond)
+}
