@@ -164,10 +164,26 @@ func (s *Server) stop(ctx context.Context) error {
 	}
 	s.hashes.Stop()
 	if s.state != nil && stillMerging == nil { // the state must stay open while it merges; the data survive a hard end
-		errs = append(errs, s.state.Close())
+		errs = append(errs, s.closeState(ctx))
 	}
 	if s.claim != nil {
 		errs = append(errs, s.claim.Release())
 	}
 	return errors.Join(errs...)
+}
+
+// closeState closes the state. After a failure of the node it waits only until ctx ends: on a failing disk, Badger
+// retries its last write for ever. Nothing is lost without that write, and Wait has the error that matters.
+func (s *Server) closeState(ctx context.Context) error {
+	if s.replica == nil || s.replica.Err() == nil {
+		return s.state.Close()
+	}
+	closed := make(chan error, 1)
+	go func() { closed <- s.state.Close() }()
+	select {
+	case err := <-closed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
 }
