@@ -55,7 +55,9 @@ func (s *Service) WatchMembership(ctx context.Context) error {
 				return err
 			}
 		} else if !s.isAnnounced() { // a removal was interrupted, or the node starts
-			_ = s.Announce(ctx)
+			short, cancel := context.WithTimeout(ctx, reportTimeout) // if the removal is complete, no leader answers
+			_ = s.Announce(short)
+			cancel()
 		}
 	}
 	return nil
