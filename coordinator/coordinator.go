@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/fetch"
 	"consort/coordinator/housekeeping"
 	"consort/coordinator/jobs"
 	"consort/coordinator/member"
@@ -58,10 +59,11 @@ type Server struct {
 	ca       *pki.Authority
 	registry *prometheus.Registry
 
-	hub     *watch.Hub
-	files   *content.Store
-	uploads *uploads.Uploads
-	state   *state.Store
+	hub      *watch.Hub
+	files    *content.Store
+	allFiles *fetch.Store // also those of other nodes
+	uploads  *uploads.Uploads
+	state    *state.Store
 	// maybeRestored means that the state may come from a backup.
 	maybeRestored bool
 	port          *peer.Port
@@ -220,6 +222,7 @@ func (s *Server) buildServices(context.Context) error {
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
 	s.log = &replicatedLog{replica: s.replica, files: s.files, wallClock: s.cfg.WallClock}
+	s.allFiles = fetch.New(s.files, s.replica, s.port)
 	s.buildNodes(guard)
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
@@ -231,7 +234,7 @@ func (s *Server) buildServices(context.Context) error {
 		Logger: s.cfg.Logger.With("part", "notices"), Now: s.log.now, PagesURL: s.pagesURL,
 		Mail: s.cfg.Mail, Webhooks: s.cfg.Webhooks, Key: s.secret.Key("webhooks"),
 	})
-	s.definitions = definitions.New(s.log, s.state, s.files, guard)
+	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
 	s.sites = sites.New(sites.Config{
 		Log: s.log, State: s.state, Guard: guard, Presence: s.presence,
@@ -244,7 +247,7 @@ func (s *Server) buildServices(context.Context) error {
 	s.buildLeaderWork(guard)
 
 	s.Provenance = provenance.New(provenance.Config{
-		Jobs: s.jobs, Definitions: s.definitions, Log: s.log, State: s.state, Files: s.files, Guard: guard,
+		Jobs: s.jobs, Definitions: s.definitions, Log: s.log, State: s.state, Files: s.allFiles, Guard: guard,
 		Version: s.cfg.Version, Secret: s.secret.Key("ids of redacted nodes"),
 	})
 
@@ -265,7 +268,7 @@ func (s *Server) buildServices(context.Context) error {
 func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.live = attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
 	s.jobs = jobs.New(jobs.Config{
-		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.files, Live: s.live, Definitions: s.definitions,
+		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock,
 		Keys:      jobs.Keys{Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests")},
@@ -280,7 +283,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	}
 
 	s.attempts = attempts.New(attempts.Config{
-		Log: s.log, State: s.state, Specs: s.jobs, Files: s.files, Uploads: s.uploads, Definitions: s.definitions,
+		Log: s.log, State: s.state, Specs: s.jobs, Files: s.allFiles, Uploads: s.uploads, Definitions: s.definitions,
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"),
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,

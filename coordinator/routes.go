@@ -63,7 +63,7 @@ func (s *Server) pages(guard *auth.Guard) ([]api.RouteGroup, error) {
 		return nil, fmt.Errorf("web pages: %w", err)
 	}
 	form, err := codeform.New(codeform.Config{
-		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.files,
+		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
 		FormKey: s.secret.Key("forms"),
 	})
 	if err != nil {

@@ -75,7 +75,7 @@ var layers = [][]string{
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
 		"coordinator/notify", "coordinator/cluster"},
-	{"coordinator/uploads", "coordinator/auth", "coordinator/openid"},
+	{"coordinator/uploads", "coordinator/auth", "coordinator/openid", "coordinator/fetch"},
 	{"coordinator/content"},
 	{"coordinator/replica", "coordinator/member"},
 	{"coordinator/state"},

@@ -127,6 +127,9 @@ func (s *Service) checkInputs(l *siteapi.Lease) error {
 // checkFile returns missing if the store does not have the file.
 func (s *Service) checkFile(missing *MissingFile, sha256 string) error {
 	_, err := s.cfg.Files.Stat(sha256)
+	if errors.Is(err, content.ErrAway) { // the site waits for it
+		return nil
+	}
 	if content.IsUnreadable(err) {
 		missing.Err = err
 		return missing

@@ -47,6 +47,8 @@ type Config struct {
 
 	// Addresses returns all host:port at which other nodes may be.
 	Addresses func() []string
+	// CopyFiles fetches the files of a node that this one lacks, and returns how many there were.
+	CopyFiles func(context.Context, replica.Member) (int, error)
 	// Disk returns the free bytes, and whether they are too few for new jobs.
 	Disk      func() (free uint64, low bool)
 	WallClock func() time.Time

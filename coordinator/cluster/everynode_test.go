@@ -20,7 +20,7 @@ func withExamples(t *testing.T, test func(t *testing.T, a, b, c *coordtest.Node)
 		nodes := coordtest.NewCluster(t, 3, func(c *coordinator.Config) {
 			examples := c.Definitions
 			simulated(c)
-			c.Definitions = examples
+			c.Definitions, c.FileGrace = examples, 5*time.Second
 		})
 		test(t, nodes[0], nodes[1], nodes[2])
 	})

@@ -96,12 +96,35 @@ func (s *Service) removeAsLeader(ctx context.Context, c change) (none, error) {
 	if c.Node == s.cfg.Self.Id {
 		return none{}, s.passOn(ctx, nodes, "")
 	}
+	if err := s.saveFiles(ctx, nodes, c.Node); err != nil {
+		return none{}, err
+	}
 
 	if _, err := command.Do(ctx, s.cfg.Log, c.By.Command(&command.RemoveNode{Id: c.Node})); err != nil {
 		return none{}, err
 	}
 	s.cfg.Logger.Info("a node is removed", "node", c.Node)
 	return none{}, s.cfg.Replica.RemoveMember(ctx, c.Node)
+}
+
+// saveFiles copies the files of a node that will be removed, if it answers. It may have the only copies.
+func (s *Service) saveFiles(ctx context.Context, nodes []node, id string) error {
+	i := slices.IndexFunc(nodes, func(n node) bool { return n.ID == id && n.reachable })
+	if i < 0 {
+		s.cfg.Logger.Warn("the node to remove does not answer; files that only it has are lost", "node", id)
+		return nil
+	}
+	const rounds = 20
+	for range rounds {
+		copied, err := s.cfg.CopyFiles(ctx, nodes[i].Member)
+		if err != nil {
+			return refuse("the files of node %s are not all copied yet: %v; try again", id, err)
+		}
+		if copied == 0 {
+			return nil
+		}
+	}
+	return refuse("node %s still receives files; first let users and sites use the other nodes", id)
 }
 
 // checkRemoval fails unless most of the remaining voters answer.

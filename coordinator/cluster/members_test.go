@@ -57,6 +57,19 @@ func TestMistakesWhenJoining(t *testing.T) {
 	})
 }
 
+func TestOnlyForOperators(t *testing.T) {
+	n := coordtest.New(t, coordtest.WithPeers)
+	for path, method := range map[string]string{
+		"": "GET", "/invitations": "POST", "/transfer": "POST", "/upgrade": "POST", "/verify": "POST", "/nodes/x": "DELETE",
+	} {
+		for token, want := range map[string]int{coordtest.Alice: http.StatusForbidden, "": http.StatusUnauthorized} {
+			if a := n.Do(coordtest.Request{Method: method, Path: "/api/v1/cluster" + path, Token: token}); a.Status != want {
+				t.Errorf("%s %s with token %q: %d", method, path, token, a.Status)
+			}
+		}
+	}
+}
+
 func TestRemove(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		nodes := coordtest.NewCluster(t, 3, simulated)

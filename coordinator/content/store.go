@@ -30,6 +30,8 @@ import (
 var (
 	// ErrNotFound is returned if the store has no file with the SHA-256, or if the SHA-256 is malformed.
 	ErrNotFound = errors.New("no such content")
+	// ErrAway is returned for a file that only another node may have, and that cannot be fetched now. Try again later.
+	ErrAway = errors.New("the file is on another coordinator")
 	// ErrTooLarge is returned for a file over its limit. Nothing was stored.
 	ErrTooLarge = errors.New("larger than allowed")
 	// ErrDiskLow is returned if there is too little free disk space. Nothing was stored. It may succeed later.
@@ -117,13 +119,24 @@ func (s *Store) pathOf(sum string) string { return filepath.Join(s.Folder(sum), 
 // Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, ErrDiskLow,
 // or the error of ctx or r. Then nothing is stored.
 func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error) {
+	return s.put(ctx, r, limit, "")
+}
+
+// PutCopy is Put for a known file. It stores nothing if r has other bytes.
+func (s *Store) PutCopy(ctx context.Context, r io.Reader, file File) error {
+	_, err := s.put(ctx, io.LimitReader(r, file.Size), file.Size, file.SHA256)
+	return err
+}
+
+// put stores the bytes of r if they have the wanted SHA-256, or if that is empty.
+func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want string) (File, error) {
 	if err := s.space.checkSoft(); err != nil {
 		return File{}, err
 	}
 
 	// Many files are empty, for example the standard error of most jobs. They need no new file.
 	start := bufio.NewReaderSize(r, 512)
-	if _, err := start.Peek(1); errors.Is(err, io.EOF) && s.touchEmpty() {
+	if _, err := start.Peek(1); errors.Is(err, io.EOF) && want == "" && s.touchEmpty() {
 		return File{SHA256: emptySHA256}, atomicfile.SyncDir(s.Folder(emptySHA256))
 	}
 
@@ -139,6 +152,9 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error)
 	stored, err := s.copyHashed(ctx, f, start, limit)
 	if err != nil {
 		return File{}, err
+	}
+	if want != "" && stored.SHA256 != want {
+		return File{}, fmt.Errorf("the %d bytes that arrived are not those of %s", stored.Size, want)
 	}
 	if err := f.Sync(); err != nil {
 		return File{}, DiskError("sync content", err)

@@ -70,15 +70,20 @@ func (n *network) dial(ctx context.Context, kind, address string) (net.Conn, err
 	if l == nil { // a closed listener stays, and refuses
 		return new(net.Dialer).DialContext(ctx, kind, address)
 	}
-	client, server := connect()
 	select {
-	case l.accept <- server:
-		return client, nil
 	case <-l.closed:
-	case <-ctx.Done():
+		return nil, fmt.Errorf("dial %s: %w", address, net.ErrClosed)
+	default:
 	}
-	_, _ = client.Close(), server.Close()
-	return nil, fmt.Errorf("dial %s: %w", address, net.ErrClosed)
+	client, server := connect()
+	go func() { // as with TCP, the connection exists before it is accepted
+		select {
+		case l.accept <- server:
+		case <-l.closed:
+			_ = server.Close()
+		}
+	}()
+	return client, nil
 }
 
 type listener struct {

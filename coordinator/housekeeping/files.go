@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/state"
+	"consort/shared/retry"
 )
 
 // removeUnreferenced removes files that nothing in the state has referred to for the grace time. The record goes
@@ -56,6 +57,22 @@ func (h *Housekeeper) removeStray(ctx context.Context, now time.Time, next *earl
 	if err := h.expireSessions(ctx, now); err != nil {
 		return fmt.Errorf("expire sessions: %w", err)
 	}
+	return h.removeUnrecorded(ctx)
+}
+
+// CleanFollower waits for the grace time, and removes from this node's disk what the leader removes from its own.
+func (h *Housekeeper) CleanFollower(ctx context.Context) error {
+	if err := retry.Sleep(ctx, h.cfg.FileGrace); err != nil {
+		return err
+	}
+	if err := h.cfg.Log.WaitRead(ctx); err != nil { // an old state lacks records
+		return err
+	}
+	return h.removeUnrecorded(ctx)
+}
+
+// removeUnrecorded removes old files that have no record, and the uploads of ended attempts.
+func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 	sealed, err := h.cfg.Uploads.SealedFiles(h.mayUpload)
 	if err != nil {
 		return fmt.Errorf("read seals: %w", err)

@@ -91,7 +91,7 @@ func (r *Replica) WhileFollowing(ctx context.Context, f func(context.Context) er
 			case <-ctx.Done():
 			}
 		} else if err := f(ctx); err != nil {
-			r.cfg.Logger.Debug("ask the leader for news", "error", err)
+			r.cfg.Logger.Debug("work of a follower; will try again", "error", err)
 			_ = retry.Sleep(ctx, formerLeaderTime)
 		}
 	}

@@ -120,7 +120,10 @@ func (a *App) clusterRemoveCommand() *cobra.Command {
 	}
 	return command("remove NODE", "Remove a node for ever",
 		`Remove a node, named by its id or address. It stops, and cannot start again with its data folder. The command refuses
-if the remaining nodes could not work.`,
+if the remaining nodes could not work.
+
+First let users and sites use the other nodes. If the node runs, its files are copied to the leader. If it does not,
+inputs and results that only it has are lost.`,
 		"  consort cluster remove c.example.org:7000", argumentCount(1, 1), operate(a, call, func(node string) error {
 			a.notify("Node %s is removed. Delete its data folder: it has the keys of the cluster.", node)
 			return nil

@@ -1,0 +1,55 @@
+package cluster_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"consort/coordinator/coordtest"
+)
+
+func TestFilesOfOtherNodes(t *testing.T) {
+	withExamples(t, func(t *testing.T, a, b, c *coordtest.Node) {
+		site, job := c.AddSite("meudon"), map[string]string{}
+		for _, text := range []string{"read early", "read late"} {
+			url := c.Create("trial", "PHASE", "RUN")
+			site.Complete(url, coordtest.MainOutput(text))
+			job[text] = "/rest/trial/" + coordtest.JobID(url)
+		}
+		read := func(text string) *coordtest.Answer {
+			answer := b.Get(job[text] + "/results/result")
+			if next := answer.Header.Get("Location"); next != "" {
+				return b.Get(next)
+			}
+			return answer
+		}
+		if got := read("read early"); got.Text() != "read early" {
+			t.Errorf("from another node: %d %s", got.Status, got.Text())
+		}
+
+		holder := []*coordtest.Node{c}
+		stop(t, c)
+		if got := read("read late"); got.Status != http.StatusServiceUnavailable || got.Header.Get("Retry-After") == "" {
+			t.Errorf("while its node is away: %d %s", got.Status, got.Text())
+		}
+		restart(t, holder)
+		if err := a.API().RemoveNode(t.Context(), idOf(holder[0])); err != nil {
+			t.Fatal(err)
+		}
+		stop(t, holder...)
+		if got := read("read late"); got.Text() != "read late" {
+			t.Errorf("after its node was removed: %d %s", got.Status, got.Text())
+		}
+
+		a.Post(job["read early"], "ACTION", "DELETE")
+		time.Sleep(90 * time.Second)
+		for text, want := range map[string]bool{"read early": false, "read late": true} {
+			sum := coordtest.MainOutput(text).SHA256()
+			if _, err := os.Stat(filepath.Join(b.Config.Dir, "content", "sha256", sum[:2], sum)); (err == nil) != want {
+				t.Errorf("%q on the disk of a follower: %v", text, err)
+			}
+		}
+	})
+}
