@@ -78,7 +78,7 @@ func (l *load) waitIdle() {
 	})
 }
 
-// checkNode adds a read of every job to the history, and compares the jobs with the node's list.
+// checkNode adds a read of every job and result to the history, and compares the jobs with the node's list.
 func (u user) checkNode() {
 	listed := u.listAll(coordtest.Alice)
 	for _, j := range u.jobs.all {
@@ -91,7 +91,7 @@ func (u user) checkNode() {
 		}
 		delete(listed, j.id)
 		if o.phase == uws.Completed {
-			u.checkResult(j, o.result)
+			u.answered(func() operation { return u.download(u.t.Context(), j) })
 			u.checkProvenance(j, o.result)
 		}
 	}
@@ -130,17 +130,6 @@ func (u user) listAll(token string) map[string]userapi.Summary {
 		}
 		query.Set("cursor", page.Next)
 	}
-}
-
-// checkResult checks that one of the nodes serves the result of a job.
-func (u user) checkResult(j job, result string) {
-	r := request{method: http.MethodGet, path: j.path() + "/results/answer", token: coordtest.Alice}
-	u.eventually("a node serves the result of "+j.label(), func() error {
-		if slices.ContainsFunc(u.nodes, func(n int) bool { return hash(u.send(u.t.Context(), n, r).body) == result }) {
-			return nil
-		}
-		return errors.New("none does")
-	})
 }
 
 func (u user) checkProvenance(j job, result string) {

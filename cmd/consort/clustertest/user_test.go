@@ -81,6 +81,8 @@ func (u user) act(ctx context.Context) {
 		u.change(ctx, opDelete, j, "", url.Values{"ACTION": {"DELETE"}})
 	case percent < 50:
 		u.list(ctx, recent)
+	case percent < 60:
+		u.download(ctx, j)
 	default:
 		u.read(ctx, j)
 	}
@@ -146,6 +148,16 @@ func (u user) list(ctx context.Context, about []job) {
 			u.add(o)
 		}
 	}
+}
+
+func (u user) download(ctx context.Context, j job) operation {
+	o := operation{kind: opResult, job: j.label(), node: u.node}
+	a := u.try(ctx, &o, request{method: http.MethodGet, path: j.path() + "/results/answer", token: coordtest.Alice})
+	if o.outcome == done {
+		o.result = hash(a.body)
+	}
+	u.add(o)
+	return o
 }
 
 func hash(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
