@@ -14,15 +14,12 @@ import (
 	"consort/shared/userapi"
 )
 
-// withExamples runs a test with three nodes. The first one leads.
-func withExamples(t *testing.T, test func(t *testing.T, a, b, c *coordtest.Node)) {
+// withThreeNodes runs a test with three nodes. The first one leads, and only it has the files of definitions.
+func withThreeNodes(t *testing.T, test func(t *testing.T, a, b, c *coordtest.Node)) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		nodes := coordtest.NewCluster(t, 3, func(c *coordinator.Config) {
-			examples := c.Definitions
-			simulated(c)
-			c.Definitions, c.FileGrace = examples, 5*time.Second
-		})
-		test(t, nodes[0], nodes[1], nodes[2])
+		shortGrace := func(c *coordinator.Config) { c.FileGrace = 5 * time.Second }
+		first := coordtest.NewWorld(t, coordtest.InMemory, coordtest.WithPeers, shortGrace)
+		test(t, first.Node, first.AddNode(simulated, shortGrace), first.AddNode(simulated, shortGrace))
 	})
 }
 
@@ -35,8 +32,8 @@ func waiting[A any](request func() A) <-chan A {
 }
 
 func TestWaitingSurvivesChangesOfLeader(t *testing.T) {
-	withExamples(t, func(t *testing.T, a, b, c *coordtest.Node) {
-		site := b.AddSite("meudon")
+	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
+		site := b.AddSite("brest")
 		poll := waiting(func() *siteapi.PollResponse { return site.Poll(1, 25) })
 		var sites userapi.SiteList
 		if c.JSON(coordtest.Operator, "/sites", &sites); sites.Sites[0].State != "online" {
@@ -80,7 +77,7 @@ func TestWaitingSurvivesChangesOfLeader(t *testing.T) {
 }
 
 func TestFollowersShowWhatWasAcknowledged(t *testing.T) {
-	withExamples(t, func(t *testing.T, a, b, c *coordtest.Node) {
+	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
 		begun := time.Now()
 		var job string
 		for range 10 {
@@ -97,13 +94,13 @@ func TestFollowersShowWhatWasAcknowledged(t *testing.T) {
 			t.Errorf("no place in the queue on a follower: %+v", why)
 		}
 
-		site := c.AddSite("meudon")
+		site := c.AddSite("brest")
 		sftp, err := site.Dial()
 		if err != nil {
 			t.Fatal(err)
 		}
 		begun = time.Now()
-		if err := a.API().RevokeSite(t.Context(), "meudon"); err != nil {
+		if err := a.API().RevokeSite(t.Context(), "brest"); err != nil {
 			t.Fatal(err)
 		}
 		if _ = sftp.Wait(); time.Since(begun) > time.Second {
@@ -113,7 +110,7 @@ func TestFollowersShowWhatWasAcknowledged(t *testing.T) {
 }
 
 func TestUpdatesThroughTwoNodes(t *testing.T) {
-	withExamples(t, func(t *testing.T, a, b, c *coordtest.Node) {
+	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
 		for range 10 {
 			job := "/rest/trial/" + coordtest.JobID(a.Create("trial"))
 			var updates sync.WaitGroup

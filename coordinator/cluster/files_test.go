@@ -11,8 +11,8 @@ import (
 )
 
 func TestFilesOfOtherNodes(t *testing.T) {
-	withExamples(t, func(t *testing.T, a, b, c *coordtest.Node) {
-		site, job := c.AddSite("meudon"), map[string]string{}
+	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
+		site, job := c.AddSite("brest"), map[string]string{}
 		for _, text := range []string{"read early", "read late"} {
 			url := c.Create("trial", "PHASE", "RUN")
 			site.Complete(url, coordtest.MainOutput(text))
