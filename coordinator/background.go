@@ -101,7 +101,6 @@ func (s *Server) startBackground(context.Context) error {
 	b.start("serve SFTP", func(ctx context.Context) error { return sftp.Serve(ctx, s.sftp) })
 	b.eraser = b.newTask("erasures", s.runErasures)
 	b.start("checks of stored files", s.files.RunChecks)
-	b.start("after the start", s.state.WaitChecked)
 	if s.metrics != nil {
 		handler := metrics.Handler(s.registry, metrics.Probes{
 			Live:   []metrics.Check{{Name: "node", Run: func(context.Context) error { return s.replica.Err() }}},

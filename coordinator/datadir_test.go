@@ -71,7 +71,7 @@ func TestMissingParts(t *testing.T) {
 		{[]string{"pki/ssh_host_ed25519_key"}, coordinator.ErrIncomplete, "pki/ssh_host_ed25519_key is missing"},
 		{[]string{"pki/ca.crt"}, coordinator.ErrIncomplete, "pki/ca.crt is missing"},
 		{[]string{"pki/ca.key"}, coordinator.ErrIncomplete, "pki/ca.key is missing"},
-		{[]string{"raft", "state", "pki/ca.crt", "pki/ca.key"}, coordinator.ErrIncomplete, "state/CURRENT is missing"},
+		{[]string{"raft", "state", "pki/ca.crt", "pki/ca.key"}, coordinator.ErrIncomplete, "pki/ca.crt is missing"},
 		{[]string{"content"}, coordinator.ErrIncomplete, "content/sha256 is missing"},
 		{[]string{"raft"}, coordinator.ErrIncomplete, "raft/log is missing"},
 		{[]string{"raft/log"}, coordinator.ErrIncomplete, "raft/log is missing"},
@@ -79,7 +79,7 @@ func TestMissingParts(t *testing.T) {
 		{[]string{"raft", "state"}, coordinator.ErrIncomplete, "state/CURRENT is missing"},
 		{[]string{"raft", "state", "pki"}, coordinator.ErrIncomplete, "pki/ssh_host_ed25519_key is missing"},
 		{
-			[]string{"raft", "state", "pki/ca.crt", "pki/ca.key", "pki/node.crt", "pki/node.key"},
+			[]string{"raft", "state", "pki/node.crt", "pki/node.key"},
 			coordinator.ErrIncomplete, "state/CURRENT is missing",
 		},
 		{[]string{"state"}, coordinator.ErrIncomplete, "state/CURRENT is missing"},
@@ -109,10 +109,10 @@ func TestMissingState(t *testing.T) {
 		"damaged log": func(dir string) { damageLog(t, dir) },
 		"only log":    func(dir string) { remove(t, dir, "content"); emptyDir(t, dir, "content/sha256") },
 		"only segments": func(dir string) {
-			remove(t, dir, "raft/FORMAT", "raft/log/wal-meta.db", "pki/ca.crt", "pki/ca.key", "pki/node.crt", "pki/node.key")
+			remove(t, dir, "raft/FORMAT", "raft/log/wal-meta.db", "pki/node.crt", "pki/node.key")
 		},
 		"only content": func(dir string) {
-			remove(t, dir, "raft", "pki/ca.crt", "pki/ca.key", "pki/node.crt", "pki/node.key")
+			remove(t, dir, "raft", "pki/node.crt", "pki/node.key")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -270,8 +270,8 @@ func TestInterruptedFirstStart(t *testing.T) {
 	for name, keep := range map[string][]string{
 		"claimed":  {"FORMAT"},
 		"host key": {"FORMAT", "pki/ssh_host_ed25519_key"},
-		"content":  {"FORMAT", "pki/ssh_host_ed25519_key", "pki/cluster.key", "content/sha256"},
-		"state":    {"FORMAT", "pki/ssh_host_ed25519_key", "pki/cluster.key", "content/sha256", "state"},
+		"content":  {"FORMAT", "pki/ssh_host_ed25519_key", "pki/cluster.key", "pki/ca.crt", "pki/ca.key", "content/sha256"},
+		"state":    {"FORMAT", "pki/ssh_host_ed25519_key", "pki/cluster.key", "pki/ca.crt", "pki/ca.key", "content/sha256", "state"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -44,6 +44,7 @@ func (s *Server) enterCluster(ctx context.Context) error {
 	}
 	if err == nil {
 		close(s.started)
+		s.background.start("after the start", s.state.WaitChecked)
 	}
 	return err
 }
