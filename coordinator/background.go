@@ -88,6 +88,7 @@ func (s *Server) startBackground(context.Context) error {
 	b.startLoop(s.live.Share(s.replica))
 	if s.gossip != nil {
 		b.startLoop(s.nodes.Watch)
+		b.startLoop(s.definitions.KeepCopies)
 		b.startLoop(func(ctx context.Context) {
 			if s.state.WaitChecked(ctx) == nil {
 				s.replica.WhileFollowing(ctx, s.housekeeper.CleanFollower)

@@ -84,4 +84,5 @@ func (s *Server) endLeaderWork() {
 	}
 	s.leading.done.Wait()
 	s.presence.EndTerm()
+	s.attempts.EndTerm()
 }

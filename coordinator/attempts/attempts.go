@@ -114,8 +114,10 @@ func (s *Service) BeginTerm() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.unconfirmed)
-	s.cfg.Live.dropWhere(func(stream, *tail) bool { return true }) // parts went to other leaders
 }
+
+// EndTerm is called when this node does not lead any more. The next leader gets the live logs from the sites again.
+func (s *Service) EndTerm() { s.cfg.Live.dropWhere(func(stream, *tail) bool { return true }) }
 
 // Attempt names an attempt and the site that sends the request.
 type Attempt struct {

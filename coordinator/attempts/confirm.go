@@ -18,6 +18,7 @@ import (
 type unconfirmed struct {
 	site      string
 	since     time.Time
+	withheld  bool // could not be sent, which is not the fault of the site
 	returning bool // is being taken back, so that it is too late to confirm it
 }
 
@@ -79,6 +80,14 @@ func (s *Service) dropUnconfirmed(leases ...siteapi.AttemptRef) {
 	defer s.mu.Unlock()
 	for _, ref := range leases {
 		delete(s.unconfirmed, ref)
+	}
+}
+
+func (s *Service) markWithheld(ref siteapi.AttemptRef) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u := s.unconfirmed[ref]; u != nil {
+		u.withheld = true
 	}
 }
 
@@ -177,8 +186,9 @@ func (s *Service) TakeBackUnconfirmed(ctx context.Context) (next time.Time, err 
 func (s *Service) distrustSite(ref siteapi.AttemptRef) {
 	s.mu.Lock()
 	u := s.unconfirmed[ref]
+	isAtFault := u != nil && !u.withheld // nil: it was confirmed just now
 	s.mu.Unlock()
-	if u != nil { // otherwise it was confirmed just now
+	if isAtFault {
 		s.cfg.Presence.MarkConfirmed(u.site, false)
 	}
 }

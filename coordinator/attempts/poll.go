@@ -183,6 +183,7 @@ func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFold
 		s.warn("give up a forgotten attempt", ref, errors.Join(err, s.giveUpForgotten(ctx, ref, missing)))
 		return nil
 	case err != nil:
+		s.markWithheld(ref)
 		s.warn("read a lease", ref, err)
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder

@@ -14,7 +14,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// withThreeNodes runs a test with three nodes. The first one leads, and only it has the files of definitions.
+// withThreeNodes runs a test with three nodes. The first one leads, and publishes the definitions.
 func withThreeNodes(t *testing.T, test func(t *testing.T, a, b, c *coordtest.Node)) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		shortGrace := func(c *coordinator.Config) { c.FileGrace = 5 * time.Second }
@@ -39,6 +39,8 @@ func TestWaitingSurvivesChangesOfLeader(t *testing.T) {
 		if c.JSON(coordtest.Operator, "/sites", &sites); sites.Sites[0].State != "online" {
 			t.Errorf("on a third node: %+v", sites)
 		}
+		b.Lead()
+		time.Sleep(7 * time.Second) // longer than a call waits for a leader
 		c.Lead()
 		job := coordtest.JobID(a.Create("trial", "PHASE", "RUN"))
 		if answer := <-poll; len(answer.Leases) != 1 || answer.Leases[0].Adopt {

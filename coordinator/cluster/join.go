@@ -186,6 +186,11 @@ func (s *Service) checkApplicant(ctx context.Context, r joinRequest) error {
 		return refuse("the authority of the cluster is %s; remove the key authority from the configuration", authority)
 	}
 
+	for _, m := range s.cfg.Replica.Members() {
+		if m.Address == r.Address && m.ID != r.Node && Runs(ctx, s.cfg.Port, m.At()) {
+			return refuse("node %s runs at %s; set advertise in [cluster] to the address of the new node", m.ID, m.Address)
+		}
+	}
 	c, err := s.cfg.Dial(ctx, "tcp", r.Address)
 	if err != nil {
 		return refuse("the leader cannot reach the new node: %v; check peer and advertise in [cluster], and the firewall", err)

@@ -118,7 +118,7 @@ func (s *Service) saveFiles(ctx context.Context, nodes []node, id string) error 
 	for range rounds {
 		copied, err := s.cfg.CopyFiles(ctx, nodes[i].Member)
 		if err != nil {
-			return refuse("the files of node %s are not all copied yet: %v; try again", id, err)
+			return refuse("the files of node %s are not all copied yet: %v; try again, or delete a damaged file there", id, err)
 		}
 		if copied == 0 {
 			return nil

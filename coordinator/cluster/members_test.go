@@ -38,6 +38,7 @@ func TestMistakesWhenJoining(t *testing.T) {
 			"cluster.peer is missing":   func(c *coordinator.Config) { c.Cluster.Peer = "" },
 			"cannot connect to :7000":   func(c *coordinator.Config) { c.Cluster.Peer = ":7000" },
 			"cannot reach the new node": func(c *coordinator.Config) { c.Cluster.Advertise = stranger.Addresses().Peer },
+			"set advertise in":          func(c *coordinator.Config) { c.Cluster.Advertise = nodes[0].Addresses().Peer },
 			"remove the key authority":  func(c *coordinator.Config) { c.Authority = "https://other.example" },
 			"it shows 1970-01-01":       func(c *coordinator.Config) { c.WallClock = func() time.Time { return time.Unix(9, 0) } },
 			"would begin a second one": func(c *coordinator.Config) {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -21,6 +22,8 @@ import (
 
 const (
 	askTimeout = 3 * time.Second
+	// silentFor is how long a node is not asked again after it let the time pass. One poll can need many files.
+	silentFor = 5 * time.Second
 	// copyWait is how long a reader waits for a copy. The copying continues after that.
 	copyWait = 40 * time.Second
 )
@@ -32,6 +35,7 @@ type Store struct {
 	replica *replica.Replica
 	port    *peer.Port
 	copies  singleflight.Group // by SHA-256
+	silent  sync.Map           // time.Time by node: when a question to it timed out
 }
 
 // New returns a Store, and serves the local files to the other members.
@@ -89,7 +93,7 @@ func (s *Store) find(sum string, missing error) location {
 	answers := make(chan location, len(others))
 	for _, m := range others {
 		go func() {
-			size, err := peer.CallJSON[int64](ctx, s.port, m.At(), callSize, sum)
+			size, err := s.askSize(ctx, m, sum)
 			answers <- location{m, content.File{SHA256: sum, Size: size}, err}
 		}()
 	}
@@ -102,6 +106,17 @@ func (s *Store) find(sum string, missing error) location {
 		}
 	}
 	return location{err: missing}
+}
+
+func (s *Store) askSize(ctx context.Context, m replica.Member, sum string) (int64, error) {
+	if since, ok := s.silent.Load(m.ID); ok && time.Since(since.(time.Time)) < silentFor {
+		return 0, peer.ErrUnreachable
+	}
+	size, err := peer.CallJSON[int64](ctx, s.port, m.At(), callSize, sum)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		s.silent.Store(m.ID, time.Now())
+	}
+	return size, err
 }
 
 func (s *Store) fetch(sum string, missing error) error {
@@ -142,11 +157,11 @@ func (s *Store) CopyAll(ctx context.Context, m replica.Member) (int, error) {
 		return 0, fmt.Errorf("list the files: %w", err)
 	}
 	for _, file := range lacking {
-		if err := s.copyFrom(ctx, m, file); err != nil {
-			return 0, err
+		if failure := s.copyFrom(ctx, m, file); failure != nil {
+			err = fmt.Errorf("%s: %w", file.SHA256, failure) // the others are still saved
 		}
 	}
-	return len(lacking), nil
+	return len(lacking), err
 }
 
 func (s *Store) lacking(ctx context.Context, m replica.Member) (files []content.File, err error) {

@@ -112,7 +112,7 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 		out, err := zero, error(ErrNotLeader)
 		addr, leads := r.knownLeader.get(r)
 		id, _ := peer.Split(addr)
-		l := r.leadership.Load()
+		l, begun := r.leadership.Load(), time.Now()
 		switch bound := boundTerm(ctx); {
 		case bound != nil && bound != l:
 			return zero, ErrNotLeader
@@ -127,7 +127,7 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 			return out, err
 		}
 
-		if tooLate == nil {
+		if tooLate == nil || time.Since(begun) > time.Second && !errors.Is(err, peer.ErrUnreachable) { // it had a leader
 			tooLate = time.After(r.cfg.LeaderWait)
 		}
 		var again <-chan time.Time

@@ -289,7 +289,7 @@ func (v *View) readText(k key) (string, error) {
 
 // Definitions returns the newest version of each definition, by name.
 func (v *View) Definitions() ([]*Definition, error) {
-	versions, err := readAll[Definition](v, newKey(tagDefinition))
+	versions, err := v.AllDefinitionVersions()
 	if err != nil {
 		return nil, err
 	}
@@ -302,6 +302,11 @@ func (v *View) Definitions() ([]*Definition, error) {
 		newest = append(newest, d)
 	}
 	return newest, nil
+}
+
+// AllDefinitionVersions returns all versions of all definitions.
+func (v *View) AllDefinitionVersions() ([]*Definition, error) {
+	return readAll[Definition](v, newKey(tagDefinition))
 }
 
 // DefinitionVersions returns all versions of a definition, oldest first.
