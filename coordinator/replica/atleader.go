@@ -103,6 +103,7 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 	there func(ctx context.Context, addr string) (T, error)) (T, error) {
 	var zero T
 	var tooLate <-chan time.Time
+	var term uint64 // in which the first try of this wait began
 	for {
 		if r.stopping.Load() {
 			return zero, ErrStopped
@@ -112,7 +113,7 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 		out, err := zero, error(ErrNotLeader)
 		addr, leads := r.knownLeader.get(r)
 		id, _ := peer.Split(addr)
-		l, begun := r.leadership.Load(), time.Now()
+		l, begun, tried := r.leadership.Load(), time.Now(), r.raft.CurrentTerm()
 		switch bound := boundTerm(ctx); {
 		case bound != nil && bound != l:
 			return zero, ErrNotLeader
@@ -127,8 +128,9 @@ func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) 
 			return out, err
 		}
 
-		if tooLate == nil || time.Since(begun) > time.Second && !errors.Is(err, peer.ErrUnreachable) { // it had a leader
-			tooLate = time.After(r.cfg.LeaderWait)
+		// A call that has waited at a new leader meanwhile gets the whole time again.
+		if tooLate == nil || tried != term && time.Since(begun) > time.Second {
+			tooLate, term = time.After(r.cfg.LeaderWait), tried
 		}
 		var again <-chan time.Time
 		if addr != "" {
