@@ -21,7 +21,7 @@ const (
 	entriesCached = 1024
 	// maxBatch is how many entries are sent, or applied, together.
 	maxBatch = 256
-	// restoreAdvice tells the operator what to do when data was lost.
+	// restoreAdvice is what the operator should do when data was lost.
 	restoreAdvice = "restore the whole data folder from one backup, or replace the node if the cluster has others"
 )
 
