@@ -12,8 +12,9 @@ SEED    ?= $(shell date +%s)
 SOAKTIME ?= 15m
 
 export CGO_ENABLED ?= 0
+export PATH := $(PATH):$(TOOLS)
 
-.PHONY: run build test soak soak-cluster lint generate bench fuzz clean
+.PHONY: run build s3-server test soak soak-cluster lint generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -23,6 +24,9 @@ build: ## bin/consort and bin/consort-agent, static
 
 test: $(TOOLS)/gotestsum ## all tests with the race detector; the output ends with a summary
 	CGO_ENABLED=$(if $(RACE),1,0) $(TOOLS)/gotestsum --format pkgname --hide-summary=skipped -- $(RACE) -timeout 60m ./...
+
+s3-server: ## versitygw, which the tests of the object store need; four minutes
+	GOBIN=$(TOOLS) go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; 50 minutes
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300

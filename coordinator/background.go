@@ -88,7 +88,6 @@ func (s *Server) startBackground(context.Context) error {
 	b.startLoop(s.live.Share(s.replica))
 	if s.gossip != nil {
 		b.startLoop(s.nodes.Watch)
-		b.startLoop(s.definitions.KeepCopies)
 		b.startLoop(func(ctx context.Context) {
 			if s.state.WaitChecked(ctx) == nil {
 				s.replica.WhileFollowing(ctx, s.housekeeper.CleanFollower)
@@ -101,6 +100,7 @@ func (s *Server) startBackground(context.Context) error {
 	b.start("serve HTTP", func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
 	b.start("serve SFTP", func(ctx context.Context) error { return sftp.Serve(ctx, s.sftp) })
 	b.eraser = b.newTask("erasures", s.runErasures)
+	b.startLoop(s.allFiles.Run)
 	b.start("checks of stored files", s.files.RunChecks)
 	if s.metrics != nil {
 		handler := metrics.Handler(s.registry, metrics.Probes{

@@ -28,6 +28,7 @@ type Config struct {
 	// without Metrics there is no metrics listener.
 	HTTP, SFTP, Metrics string
 	Cluster             ClusterConfig
+	Files               FilesConfig
 	// Join is the token of an invitation. It is ignored if the data folder belongs to that cluster.
 	Join string
 	// PublicURL is the base of absolute links if there is a proxy. Default: the address that the client used.
@@ -89,6 +90,7 @@ type File struct {
 	Anonymous   bool            `toml:"anonymous"`   // serve callers without credentials
 	Tokens      []FileToken     `toml:"token"`
 	Cluster     ClusterConfig   `toml:"cluster"`
+	Files       FilesConfig     `toml:"files"`
 	OpenID      *FileOpenID     `toml:"openid"`
 
 	Mail            *FileMail       `toml:"mail"`             // server that sends notices to the owners of jobs
@@ -124,6 +126,9 @@ func LoadFile(path string) (*File, error) {
 		}
 	}
 	if err := f.checkMail(path); err != nil {
+		return nil, err
+	}
+	if err := f.Files.check(path); err != nil {
 		return nil, err
 	}
 	if err := f.OpenID.check(path); err != nil {

@@ -27,7 +27,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
-	"consort/coordinator/fetch"
+	"consort/coordinator/filestore"
 	"consort/coordinator/housekeeping"
 	"consort/coordinator/jobs"
 	"consort/coordinator/member"
@@ -61,7 +61,7 @@ type Server struct {
 
 	hub      *watch.Hub
 	files    *content.Store
-	allFiles *fetch.Store // also those of other nodes
+	allFiles *filestore.Service // also those of other nodes
 	uploads  *uploads.Uploads
 	state    *state.Store
 	// maybeRestored means that the state may come from a backup.
@@ -72,6 +72,7 @@ type Server struct {
 	gossip        *member.Gossip      // nil without cluster.peer
 	invitation    *cluster.Invitation // nil without Config.Join
 	hashes        cluster.Hashes
+	fileHints     filestore.Hints
 	nodes         *cluster.Service
 
 	accounts    *accounts.Service
@@ -122,7 +123,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.openIdentity, s.listen, s.openKeys, s.openContent, s.openState, s.openPort, s.openReplica, s.startGossip,
-		s.buildServices, s.startBackground, s.enterCluster,
+		s.openFileStore, s.buildServices, s.startBackground, s.enterCluster,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -171,7 +172,7 @@ func (s *Server) listen(context.Context) error {
 func (s *Server) openContent(context.Context) (err error) {
 	s.files, err = content.Open(content.Config{
 		Dir: s.dir("content"), SpaceLimits: s.cfg.SpaceLimits, WallClock: s.cfg.WallClock,
-		Logger: s.cfg.Logger.With("part", "content"),
+		Logger: s.cfg.Logger.With("part", "content"), Damaged: s.fileHints.Add,
 	})
 	return err
 }
@@ -201,7 +202,7 @@ func (s *Server) openReplica(context.Context) (err error) {
 		WallClock:     s.cfg.WallClock,
 		Stamp:         command.Stamp,
 		EncodeResult:  encodeResult, DecodeResult: decodeResult,
-		Restored:      s.hub.WakeAll,
+		Restored:      func() { s.hub.WakeAll(); s.fileHints.AddAll() },
 		Logger:        s.cfg.Logger.With("part", "raft"),
 		Registerer:    s.registry,
 		SnapshotBytes: int64(s.cfg.Cluster.SnapshotEvery), TrailingLogs: s.cfg.Cluster.LogEntries,
@@ -221,8 +222,7 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
-	s.log = &replicatedLog{replica: s.replica, files: s.files, wallClock: s.cfg.WallClock}
-	s.allFiles = fetch.New(s.files, s.replica, s.port)
+	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, wallClock: s.cfg.WallClock}
 	s.buildNodes(guard)
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,

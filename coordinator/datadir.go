@@ -32,7 +32,7 @@ var dataParts = []struct{ path, without string }{
 	{"pki/cluster.key", "the values of secret parameters would be lost"},
 	{"pki/ca.crt", "the nodes of the cluster would refuse a new authority"},
 	{"pki/ca.key", "the nodes of the cluster would refuse a new authority"},
-	{"content/sha256", "inputs and results would be lost"},
+	{"content/sha256", "inputs and results would be lost (if other nodes have them, create it as an empty folder)"},
 	{statePart, logUncheckable},
 	{"pki/node.crt", "other nodes would not know this one"},
 	{"pki/node.key", "other nodes would not know this one"},

@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/coordinator/replica"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
@@ -32,12 +33,13 @@ func (m machine) Restore(r io.Reader) error { return m.Store.Restore(r) }
 // replicatedLog is the command.Log of this node: it encodes commands and results for the replica.
 type replicatedLog struct {
 	replica   *replica.Replica
-	files     *content.Store
+	files     *filestore.Service
 	wallClock func() time.Time
 }
 
 // Propose appends c to the log and returns the result of applying it. Below the hard limit of free disk space it
-// accepts only commands that free space, because a full disk could damage the log or the state.
+// accepts only commands that free space, because a full disk could damage the log or the state. The files that
+// the command names are safe before it enters the log.
 func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*command.Result, error) {
 	if _, hard, err := l.files.LowSpace(); err != nil {
 		return nil, fmt.Errorf("read the free disk space: %w", err)
@@ -46,6 +48,9 @@ func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*comma
 	}
 	data, err := command.Encode(c)
 	if err != nil {
+		return nil, err
+	}
+	if err := l.files.Prepare(ctx, c); err != nil {
 		return nil, err
 	}
 	result, _, err := l.replica.Propose(ctx, data)
@@ -119,6 +124,7 @@ func leaderStarted(node string) func(term uint64, now time.Time) []byte {
 // publish gives the state's events to the scheduler and to the hub, which wakes those who wait. It also closes the
 // connections of revoked sites.
 func (s *Server) publish(events []state.Event) {
+	events = s.takeFileEvents(events)
 	s.changes.Add(events)
 	out := make([]watch.Event, len(events))
 	for i, e := range events {

@@ -81,8 +81,7 @@ func (s *Server) buildNodes(guard *auth.Guard) {
 	s.nodes = cluster.New(cluster.Config{
 		ID: s.identity.Cluster, Self: s.describeSelf(), KeyDir: s.dir("pki"),
 		Replica: s.replica, Port: s.port, Dial: s.cfg.Dial, Log: s.log, State: s.state, Hashes: &s.hashes, Guard: guard,
-		CopyFiles: s.allFiles.CopyAll,
-		Addresses: s.expectedAddresses, Disk: s.disk, WallClock: s.cfg.WallClock, Now: s.log.now,
+		Files: s.allFiles, Addresses: s.expectedAddresses, Disk: s.disk, WallClock: s.cfg.WallClock, Now: s.log.now,
 		Logger: s.cfg.Logger.With("part", "cluster"),
 	})
 	s.registry.MustRegister(s.nodes.Metrics()...)

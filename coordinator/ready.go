@@ -75,6 +75,7 @@ func isTransient(err error) bool {
 	for _, transient := range []error{
 		context.Canceled, context.DeadlineExceeded,
 		replica.ErrNotLeader, replica.ErrUnknown, replica.ErrOverloaded, replica.ErrStopped,
+		content.ErrNotSafe, content.ErrAway,
 	} {
 		if errors.Is(err, transient) {
 			return true

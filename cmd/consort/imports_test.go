@@ -75,7 +75,9 @@ var layers = [][]string{
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
 		"coordinator/notify", "coordinator/cluster"},
-	{"coordinator/uploads", "coordinator/auth", "coordinator/openid", "coordinator/fetch"},
+	{"coordinator/uploads", "coordinator/auth", "coordinator/openid"},
+	{"coordinator/filestore/local", "coordinator/filestore/s3"},
+	{"coordinator/filestore"},
 	{"coordinator/content"},
 	{"coordinator/replica", "coordinator/member"},
 	{"coordinator/state"},

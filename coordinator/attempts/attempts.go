@@ -13,7 +13,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -47,8 +46,9 @@ type Specs interface {
 // Files is the content store.
 type Files interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
-	Open(sha256 string) (*os.File, error)
+	Open(sha256 string) (*content.Reader, error)
 	Stat(sha256 string) (content.File, error)
+	MakeSafe(ctx context.Context, files []content.File) error
 }
 
 // Uploads are the files that sites push before they are sealed.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/state"
+	"consort/coordinator/uploads"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -34,7 +34,7 @@ func (e *MissingFile) Unwrap() error { return e.Err }
 
 // Content opens a file that the attempt needs: an input, or a file of its definition. Any other file is ErrNotFound, so
 // that a site sees only what its leases name.
-func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*os.File, error) {
+func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*content.Reader, error) {
 	j, _, err := s.openAttempt(ctx, a)
 	if err != nil {
 		return nil, err
@@ -172,4 +172,52 @@ func (s *Service) Secrets(ctx context.Context, a Attempt) (siteapi.Secrets, erro
 		answer.Parameters = append(answer.Parameters, siteapi.Parameter{Name: p.Name, Values: values, Secret: true})
 	}
 	return answer, nil
+}
+
+// makeSafe returns when sealed files would survive the loss of this node.
+func (s *Service) makeSafe(ctx context.Context, sealed []uploads.ManifestFile) error {
+	files := make([]content.File, len(sealed))
+	for i, f := range sealed {
+		files[i] = content.File{SHA256: f.SHA256, Size: f.Size}
+	}
+	return s.cfg.Files.MakeSafe(ctx, files)
+}
+
+// AwaitedFile returns a sentence for the user if a job's site waits for a file that cannot be read at the moment.
+func (s *Service) AwaitedFile(j *state.Job) string {
+	var spec *state.Spec
+	err := s.cfg.State.View(func(v *state.View) error {
+		a, err := v.Attempt(j.Id, j.Epoch)
+		if err == nil && (a.State == state.AttemptLeased || a.State == state.AttemptStaging) {
+			spec, err = v.Spec(j.Id)
+		}
+		return err
+	})
+	if err != nil {
+		return ""
+	}
+	for _, in := range spec.GetInputs() {
+		switch err := s.checkNotAway(in.Sha256); {
+		case err != nil && in.Source == command.Input_PARAMETERS:
+			return "waiting for its large parameters: " + err.Error()
+		case err != nil:
+			return fmt.Sprintf("waiting for input %s: %v", in.Name, err)
+		}
+	}
+	for _, p := range spec.GetParameters() {
+		if err := s.checkNotAway(p.Sha256); err != nil {
+			return fmt.Sprintf("waiting for the value of %s: %v", p.Name, err)
+		}
+	}
+	return ""
+}
+
+func (s *Service) checkNotAway(sha256 string) error {
+	if sha256 == "" { // no stored file
+		return nil
+	}
+	if _, err := s.cfg.Files.Stat(sha256); errors.Is(err, content.ErrAway) {
+		return err
+	}
+	return nil
 }

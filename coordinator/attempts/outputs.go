@@ -65,6 +65,9 @@ func (s *Service) Seal(ctx context.Context, a Attempt, r siteapi.SealRequest) (s
 		files[i] = uploads.ManifestFile{Path: f.Path, Size: f.Size, SHA256: f.SHA256}
 	}
 	err := s.cfg.Uploads.Seal(ctx, a.Job, a.Epoch, files)
+	if err == nil {
+		err = s.makeSafe(ctx, files)
+	}
 	var refused *uploads.SealError
 	if !errors.As(err, &refused) {
 		return siteapi.SealResponse{}, err

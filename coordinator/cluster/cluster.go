@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/filestore"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/coordinator/state"
@@ -42,13 +43,12 @@ type Config struct {
 	Log     command.Log
 	State   *state.Store
 	Hashes  *Hashes
+	Files   *filestore.Service
 	Guard   *auth.Guard
 	Logger  *slog.Logger
 
 	// Addresses returns all host:port at which other nodes may be.
 	Addresses func() []string
-	// CopyFiles fetches the files of a node that this one lacks, and returns how many there were.
-	CopyFiles func(context.Context, replica.Member) (int, error)
 	// Disk returns the free bytes, and whether they are too few for new jobs.
 	Disk      func() (free uint64, low bool)
 	WallClock func() time.Time
@@ -77,8 +77,9 @@ type none struct{}
 
 // change is a request that an operator was allowed to make.
 type change struct {
-	By   auth.Principal // for the audit log
-	Node string
+	By    auth.Principal // for the audit log
+	Node  string
+	Force bool // remove the node even if files depend on it
 }
 
 // New returns a Service that answers other nodes.

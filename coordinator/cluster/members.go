@@ -69,14 +69,15 @@ func (s *Service) findMember(name string) (string, error) {
 	return "", refuse("the nodes %s and %s both have the address %s; use the id", found[0].ID, found[1].ID, name)
 }
 
-// Remove removes a node from the cluster, for ever. It refuses if the cluster could not work without the node.
-func (s *Service) Remove(ctx context.Context, p auth.Principal, node string) error {
+// Remove removes a node from the cluster, for ever. It refuses if the cluster could not work without the node. Without
+// force it also refuses if files would be lost or not safe.
+func (s *Service) Remove(ctx context.Context, p auth.Principal, node string, force bool) error {
 	if err := s.cfg.Guard.Allow(p, auth.ManageCluster, auth.Cluster); err != nil {
 		return err
 	}
 	id, err := s.findMember(node)
 	if err == nil {
-		_, err = s.remove(ctx, change{By: p, Node: id})
+		_, err = s.remove(ctx, change{By: p, Node: id, Force: force})
 	}
 	return err
 }
@@ -96,8 +97,9 @@ func (s *Service) removeAsLeader(ctx context.Context, c change) (none, error) {
 	if c.Node == s.cfg.Self.Id {
 		return none{}, s.passOn(ctx, nodes, "")
 	}
-	if err := s.saveFiles(ctx, nodes, c.Node); err != nil {
-		return none{}, err
+	if err := s.cfg.Files.Release(ctx, c.Node); err != nil && !c.Force {
+		return none{}, refuse(`files depend on node %s: %v; see "consort cluster status", or accept the risk with --force`,
+			c.Node, err)
 	}
 
 	if _, err := command.Do(ctx, s.cfg.Log, c.By.Command(&command.RemoveNode{Id: c.Node})); err != nil {
@@ -105,26 +107,6 @@ func (s *Service) removeAsLeader(ctx context.Context, c change) (none, error) {
 	}
 	s.cfg.Logger.Info("a node is removed", "node", c.Node)
 	return none{}, s.cfg.Replica.RemoveMember(ctx, c.Node)
-}
-
-// saveFiles copies the files of a node that will be removed, if it answers. It may have the only copies.
-func (s *Service) saveFiles(ctx context.Context, nodes []node, id string) error {
-	i := slices.IndexFunc(nodes, func(n node) bool { return n.ID == id && n.reachable })
-	if i < 0 {
-		s.cfg.Logger.Warn("the node to remove does not answer; files that only it has are lost", "node", id)
-		return nil
-	}
-	const rounds = 20
-	for range rounds {
-		copied, err := s.cfg.CopyFiles(ctx, nodes[i].Member)
-		if err != nil {
-			return refuse("the files of node %s are not all copied yet: %v; try again, or delete a damaged file there", id, err)
-		}
-		if copied == 0 {
-			return nil
-		}
-	}
-	return refuse("node %s still receives files; first let users and sites use the other nodes", id)
 }
 
 // checkRemoval fails unless most of the remaining voters answer.

@@ -75,7 +75,7 @@ func TestRemove(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		nodes := coordtest.NewCluster(t, 3, simulated)
 		leader, last, away := idOf(nodes[0]), idOf(nodes[1]), idOf(nodes[2])
-		remove := func(id string) error { return nodes[1].API().RemoveNode(t.Context(), id) }
+		remove := func(id string) error { return nodes[1].API().RemoveNode(t.Context(), id, false) }
 		stop(t, nodes[2])
 		wantLine(t, remove("other"), "has no node")
 		wantLine(t, remove(leader), "the cluster would stop")
@@ -84,7 +84,7 @@ func TestRemove(t *testing.T) {
 		}
 		wantLine(t, tryStart(t, nodes[2].Config), "was removed")
 
-		if err := nodes[0].API().RemoveNode(t.Context(), leader); err != nil {
+		if err := nodes[0].API().RemoveNode(t.Context(), leader, false); err != nil {
 			t.Fatal("the leader removes itself:", err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

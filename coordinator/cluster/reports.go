@@ -26,6 +26,7 @@ type report struct {
 	Applied uint64
 	Free    uint64
 	Clock   time.Time
+	Store   string // settings of its file store
 	Unfit   string // why it should not lead, or ""
 }
 
@@ -89,7 +90,7 @@ func (s *Service) ownReport() report {
 	free, low := s.cfg.Disk()
 	r := report{
 		Version: s.cfg.Self.Version, Level: s.cfg.Self.Level, Applied: s.cfg.Replica.Status().Applied, Free: free,
-		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(),
+		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
 	}
 	if low && r.Unfit == "" {
 		r.Unfit = "its disk is nearly full"

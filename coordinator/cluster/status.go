@@ -17,11 +17,15 @@ func (s *Service) Status(ctx context.Context, p auth.Principal) (*userapi.Cluste
 	if err := s.cfg.Guard.Allow(p, auth.ReadCluster, auth.Cluster); err != nil {
 		return nil, err
 	}
+	files := make(chan *userapi.Files, 1)
+	go func() { files <- s.cfg.Files.Status(ctx) }()
 	nodes, records, leader := s.askAll(ctx), s.records(), s.cfg.Replica.Status().LeaderID
 	status := &userapi.Cluster{
 		ID: s.cfg.ID, SeenBy: s.cfg.Self.Id, Level: s.cfg.State.Level(), Nodes: []userapi.Node{},
 		Problems: append(s.clusterProblems(nodes, leader), nodeProblems(nodes)...),
 	}
+	status.Files = <-files
+	status.Problems = append(status.Problems, s.fileProblems(nodes, status.Files)...)
 	for _, n := range nodes {
 		record := records.Find(n.ID)
 		view := userapi.Node{
@@ -55,6 +59,27 @@ func (s *Service) clusterProblems(nodes []node, leader string) []string {
 	if level, err := commonLevel(nodes); err == nil && level > s.cfg.State.Level() {
 		add(`all nodes know feature level %d; it begins within a day, or with "consort cluster upgrade"`, level)
 	}
+	return problems
+}
+
+func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []string) {
+	for _, n := range nodes {
+		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
+			problems = append(problems, fmt.Sprintf("node %s has the file store %q, node %s has %q; make [files] the same",
+				n.ID, n.Store, s.cfg.Self.Id, own))
+		}
+	}
+	if files == nil {
+		return problems
+	}
+	add := func(count int, text string) {
+		if count > 0 {
+			problems = append(problems, fmt.Sprintf("%s: %d", text, count))
+		}
+	}
+	add(files.Lost, "files that are lost, without an intact copy")
+	add(files.Away, "files that cannot be read at the moment")
+	add(files.Unsafe, "files that are not safe, with only one copy within reach")
 	return problems
 }
 

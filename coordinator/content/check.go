@@ -87,7 +87,7 @@ func (s *Store) checkOnce(sum string) error {
 	damaged, known := s.checks.state(sum)
 	if !known {
 		// The check has no context of a client, because other clients may wait for it too.
-		_, err, _ := s.checks.reads.Do(sum, func() (any, error) { return nil, s.checkFile(context.Background(), sum) })
+		_, err, _ := s.checks.reads.Do(sum, func() (any, error) { return nil, s.Verify(context.Background(), sum) })
 		return err
 	}
 	if damaged {
@@ -96,18 +96,25 @@ func (s *Store) checkOnce(sum string) error {
 	return nil
 }
 
-// checkFile reads a file and remembers whether it is damaged.
-func (s *Store) checkFile(ctx context.Context, sum string) error {
-	err := s.Verify(ctx, sum)
+// Verify reads a stored file. It fails with ErrCorrupt if the content has changed, and remembers that.
+func (s *Store) Verify(ctx context.Context, sum string) error {
+	err := s.compare(ctx, sum)
 	switch {
 	case errors.Is(err, ErrCorrupt):
-		s.log.Error("a stored file is damaged and cannot be read any more; restore it from a backup, or upload it again",
-			"file", s.pathOf(sum), "error", err)
-		s.checks.setDamaged(sum, true)
+		s.markDamaged(sum)
 	case err == nil:
 		s.checks.setDamaged(sum, false)
 	}
 	return err
+}
+
+func (s *Store) markDamaged(sum string) {
+	s.log.Error("a stored file is damaged; if there is no other copy, restore it from a backup, or upload it again",
+		"file", s.pathOf(sum))
+	s.checks.setDamaged(sum, true)
+	if s.damaged != nil {
+		s.damaged(sum)
+	}
 }
 
 // RunChecks reads all stored files, once a week and slowly, until ctx ends. It logs damaged files. They cannot be
@@ -116,7 +123,7 @@ func (s *Store) RunChecks(ctx context.Context) error {
 	for {
 		err := s.Walk(func(b File, _ time.Time) error {
 			begun := time.Now()
-			err := s.checkFile(ctx, b.SHA256)
+			err := s.Verify(ctx, b.SHA256)
 			if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrNotFound) {
 				return err
 			}
@@ -142,11 +149,13 @@ func (s *Store) RunChecks(ctx context.Context) error {
 
 // readError wraps an error of a read. An error of the disk counts as damage.
 func readError(sum string, err error) error {
-	if errors.Is(err, syscall.EIO) {
+	if isDiskError(err) {
 		return fmt.Errorf("read content %s: %w: %w", sum, ErrCorrupt, err)
 	}
 	return fmt.Errorf("read content %s: %w", sum, err)
 }
+
+func isDiskError(err error) bool { return errors.Is(err, syscall.EIO) }
 
 // IsUnreadable reports whether an error means that a file is missing or damaged, so that trying again is useless.
 func IsUnreadable(err error) bool { return errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) }

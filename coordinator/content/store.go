@@ -1,4 +1,5 @@
-// Package content stores files under their SHA-256, each content once, and checks that they do not change.
+// Package content stores files on this node's disk under their SHA-256, each content once, and checks that they do not
+// change. Package filestore makes them survive the loss of the node.
 //
 // Files are durable: Put returns only after file and folder are synced to the disk. The callers decide which files are
 // still needed, and remove the others (package housekeeping). Package uploads receives the files of sites.
@@ -30,8 +31,10 @@ import (
 var (
 	// ErrNotFound is returned if the store has no file with the SHA-256, or if the SHA-256 is malformed.
 	ErrNotFound = errors.New("no such content")
-	// ErrAway is returned for a file that only another node may have, and that cannot be fetched now. Try again later.
-	ErrAway = errors.New("the file is on another coordinator")
+	// ErrAway is returned for a file that may be on a node or in an object store that does not answer. Try again later.
+	ErrAway = errors.New("the file cannot be read at the moment")
+	// ErrNotSafe is returned for a new file that would not survive the loss of this node. Try again later.
+	ErrNotSafe = errors.New("the file cannot be stored safely at the moment")
 	// ErrTooLarge is returned for a file over its limit. Nothing was stored.
 	ErrTooLarge = errors.New("larger than allowed")
 	// ErrDiskLow is returned if there is too little free disk space. Nothing was stored. It may succeed later.
@@ -42,7 +45,7 @@ var (
 
 const (
 	copyBuffer      = 256 << 10 // bytes that are copied between two checks of the context
-	spaceCheckEvery = 64 << 20  // bytes that are written between two checks of the free disk space
+	spaceCheckEvery = 16 << 20  // bytes that are written between two checks of the free disk space
 )
 
 // File identifies a stored file.
@@ -57,6 +60,7 @@ type Config struct {
 	SpaceLimits SpaceLimits      // limits for free disk space
 	WallClock   func() time.Time // clock for the times of files; default: time.Now
 	Logger      *slog.Logger     // required
+	Damaged     func(sum string) // called for a file that is found damaged; may be nil
 }
 
 // Store is a directory of files. Its methods can be called concurrently.
@@ -71,9 +75,10 @@ type Store struct {
 	removing sync.RWMutex
 
 	checks  *checks
+	damaged func(sum string)
 	uploads uploadTimes
 
-	// buffers are those of copyHashed. Most stored files are small logs, for which a new buffer takes longer than
+	// buffers are for copying and hashing. Most stored files are small logs, for which a new buffer takes longer than
 	// copying.
 	buffers sync.Pool
 }
@@ -88,7 +93,9 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, space: newSpace(cfg.SpaceLimits, cfg.Dir), checks: newChecks(),
+		damaged: cfg.Damaged,
 	}
+	s.buffers.New = func() any { return new([copyBuffer]byte) }
 
 	if err := os.RemoveAll(s.tmpDir()); err != nil {
 		return nil, fmt.Errorf("empty the store's tmp: %w", err)
@@ -119,70 +126,68 @@ func (s *Store) pathOf(sum string) string { return filepath.Join(s.Folder(sum), 
 // Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, ErrDiskLow,
 // or the error of ctx or r. Then nothing is stored.
 func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error) {
-	return s.put(ctx, r, limit, "")
-}
-
-// PutCopy is Put for a known file. It stores nothing if r has other bytes.
-func (s *Store) PutCopy(ctx context.Context, r io.Reader, file File) error {
-	_, err := s.put(ctx, io.LimitReader(r, file.Size), file.Size, file.SHA256)
-	return err
-}
-
-// put stores the bytes of r if they have the wanted SHA-256, or if that is empty.
-func (s *Store) put(ctx context.Context, r io.Reader, limit int64, want string) (File, error) {
 	if err := s.space.checkSoft(); err != nil {
 		return File{}, err
 	}
 
 	// Many files are empty, for example the standard error of most jobs. They need no new file.
 	start := bufio.NewReaderSize(r, 512)
-	if _, err := start.Peek(1); errors.Is(err, io.EOF) && want == "" && s.touchEmpty() {
+	if _, err := start.Peek(1); errors.Is(err, io.EOF) && s.Renew(ctx, emptySHA256) == nil {
 		return File{SHA256: emptySHA256}, atomicfile.SyncDir(s.Folder(emptySHA256))
 	}
 
-	f, err := os.CreateTemp(s.tmpDir(), "put-")
+	f, stored, err := s.writeTemporary(ctx, start, limit)
+	if err == nil {
+		err = s.moveInSynced(f, stored.SHA256)
+	}
 	if err != nil {
-		return File{}, fmt.Errorf("open a temporary file: %w", err)
-	}
-	defer func() {
-		f.Close()
-		os.Remove(f.Name()) // it fails if the file was moved into the store
-	}()
-
-	stored, err := s.copyHashed(ctx, f, start, limit)
-	if err != nil {
-		return File{}, err
-	}
-	if want != "" && stored.SHA256 != want {
-		return File{}, fmt.Errorf("the %d bytes that arrived are not those of %s", stored.Size, want)
-	}
-	if err := f.Sync(); err != nil {
-		return File{}, DiskError("sync content", err)
-	}
-	if err := s.MoveIn(f.Name(), stored.SHA256); err != nil {
 		return File{}, err
 	}
 	return stored, atomicfile.SyncDir(s.Folder(stored.SHA256))
 }
 
+// writeTemporary returns an open file with the bytes of r.
+func (s *Store) writeTemporary(ctx context.Context, r io.Reader, limit int64) (*os.File, File, error) {
+	f, err := os.CreateTemp(s.tmpDir(), "put-")
+	if err != nil {
+		return nil, File{}, DiskError("open a temporary file", err)
+	}
+	written, err := s.copyHashed(ctx, f, r, limit)
+	if err != nil {
+		discard(f)
+		return nil, File{}, err
+	}
+	return f, written, nil
+}
+
+// moveInSynced syncs a temporary file, moves it into the store and closes it.
+func (s *Store) moveInSynced(f *os.File, sum string) error {
+	defer discard(f)
+	if err := f.Sync(); err != nil {
+		return DiskError("sync content", err)
+	}
+	return s.MoveIn(f.Name(), sum)
+}
+
+func discard(f *os.File) {
+	f.Close()
+	os.Remove(f.Name()) // it fails if the file was moved into the store
+}
+
 // emptySHA256 is the SHA-256 of an empty file.
 const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-// touchEmpty sets the time of the empty file to now, as if it were stored again. It returns false if the store has no
-// empty file.
-func (s *Store) touchEmpty() bool {
+// touch sets the time of a file to now.
+func (s *Store) touch(sum string) error {
 	s.removing.RLock()
 	defer s.removing.RUnlock()
 	now := s.clock()
-	return os.Chtimes(s.pathOf(emptySHA256), now, now) == nil
+	return os.Chtimes(s.pathOf(sum), now, now)
 }
 
 // copyHashed copies r to f and hashes it. It regularly checks ctx, the limit and the free disk space.
-func (s *Store) copyHashed(ctx context.Context, f io.Writer, r io.Reader, limit int64) (File, error) {
-	pooled, ok := s.buffers.Get().(*[copyBuffer]byte)
-	if !ok {
-		pooled = new([copyBuffer]byte)
-	}
+func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit int64) (File, error) {
+	pooled := s.buffers.Get().(*[copyBuffer]byte)
 	defer s.buffers.Put(pooled)
 
 	sum, buf := sha256.New(), pooled[:]
@@ -199,6 +204,7 @@ func (s *Store) copyHashed(ctx context.Context, f io.Writer, r io.Reader, limit 
 			if err := s.space.checkHard(); err != nil {
 				return File{}, err
 			}
+			StartWriteback(f, checked, size-checked)
 			checked = size
 		}
 
@@ -240,15 +246,25 @@ func (s *Store) MoveIn(from, sum string) error {
 }
 
 // Open opens a stored file for reading. The caller closes it. It fails with ErrCorrupt if the file is damaged. To find
-// that out, the first call for a file reads it completely.
-func (s *Store) Open(sum string) (*os.File, error) {
-	if !ids.ValidSHA256(sum) {
-		return nil, fmt.Errorf("%q: %w", sum, ErrNotFound)
+// that out, it reads a small file each time, and a large one the first time. See also NewCheckingReader.
+func (s *Store) Open(sum string) (*Reader, error) {
+	file, err := s.Stat(sum)
+	if err == nil && file.Size <= SmallFile {
+		err = s.Verify(context.Background(), sum)
+	} else if err == nil {
+		err = s.checkOnce(sum)
 	}
-	if err := s.checkOnce(sum); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	return s.open(sum)
+	f, err := s.open(sum)
+	if err != nil {
+		return nil, err
+	}
+	if file.Size <= SmallFile {
+		return NewReader(f, file.Size), nil
+	}
+	return NewCheckingReader(f, file, func() { s.markDamaged(sum) }), nil
 }
 
 // open is Open without the check.
@@ -336,15 +352,17 @@ func (s *Store) Walk(fn func(File, time.Time) error) error {
 	return nil
 }
 
-// Verify reads a stored file. It fails with ErrCorrupt if the content has changed.
-func (s *Store) Verify(ctx context.Context, sum string) error {
+// compare reads a stored file. It fails with ErrCorrupt if the content has changed.
+func (s *Store) compare(ctx context.Context, sum string) error {
 	f, err := s.open(sum)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 
-	h, buf := sha256.New(), make([]byte, copyBuffer)
+	pooled := s.buffers.Get().(*[copyBuffer]byte)
+	defer s.buffers.Put(pooled)
+	h, buf := sha256.New(), pooled[:]
 	for {
 		if err := ctx.Err(); err != nil {
 			return err

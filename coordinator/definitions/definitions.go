@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sort"
 	"strings"
 	"sync"
@@ -36,7 +35,7 @@ type State interface {
 // Files is the content store.
 type Files interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
-	Open(sha256 string) (*os.File, error)
+	Open(sha256 string) (*content.Reader, error)
 }
 
 // Published is one published version of a definition.
@@ -74,7 +73,7 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error 
 		Defaults: defaultValues(d),
 	}
 	for _, f := range bundle.Files {
-		if _, err := s.files.Put(ctx, bytes.NewReader(f.Data), f.Size); err != nil {
+		if err := s.store(ctx, f.SHA256, f.Data); err != nil {
 			return fmt.Errorf("store %s of %s: %w", f.Path, d.Name, err)
 		}
 		body.Files = append(body.Files, &command.BundleFile{Path: f.Path, Sha256: f.SHA256, Size: f.Size})
@@ -88,6 +87,22 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error 
 		return fmt.Errorf("%w: %s %s: %s", ErrRefused, d.Name, d.Version, result.Message)
 	}
 	return nil
+}
+
+// store stores a file unless it can be read. So a node with known definitions starts while new files cannot be stored.
+func (s *Service) store(ctx context.Context, sum string, data []byte) error {
+	var known bool
+	err := s.state.View(func(v *state.View) (err error) {
+		known, err = v.IsDefinitionFile(sum)
+		return err
+	})
+	if err == nil && known {
+		if f, err := s.files.Open(sum); err == nil {
+			return f.Close()
+		}
+	}
+	_, err = s.files.Put(ctx, bytes.NewReader(data), int64(len(data)))
+	return err
 }
 
 // maxDefaults is the maximum size of all default values in a command. If a definition has more, searches for jobs by

@@ -20,6 +20,9 @@ import (
 // pause is the shortest time between two rounds, however many events come.
 const pause = 100 * time.Millisecond
 
+// DefaultFileGrace is the default of Config.FileGrace.
+const DefaultFileGrace = time.Hour
+
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
@@ -77,7 +80,7 @@ func (c *Config) setDefaults() {
 	for _, d := range []struct {
 		field *time.Duration
 		value time.Duration
-	}{{&c.FileGrace, time.Hour}, {&c.KeyLife, 24 * time.Hour}, {&c.AuditLife, 365 * 24 * time.Hour},
+	}{{&c.FileGrace, DefaultFileGrace}, {&c.KeyLife, 24 * time.Hour}, {&c.AuditLife, 365 * 24 * time.Hour},
 		{&c.ReportTime, 3 * time.Minute}} {
 		if *d.field == 0 {
 			*d.field = d.value

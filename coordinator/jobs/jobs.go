@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"time"
 
 	"consort/coordinator/attempts"
@@ -37,7 +36,7 @@ type State interface {
 // Files is the content store.
 type Files interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
-	Open(sha256 string) (*os.File, error)
+	Open(sha256 string) (*content.Reader, error)
 	Stat(sha256 string) (content.File, error)
 	LowSpace() (soft, hard bool, err error)
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"consort/coordinator/attempts"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
@@ -152,8 +152,8 @@ func (s *Service) storedWindow(l *command.LogFile, offset int64) (*LogWindow, er
 // LogText is a log to read from its begin. While its attempt runs, only the end is kept.
 type LogText struct {
 	io.Reader
-	file *os.File // nil while the attempt runs
-	Size int64    // bytes of the text
+	file *content.Reader // nil while the attempt runs
+	Size int64           // bytes of the text
 
 	// Lines is the number of lines before the text. They are counted from offset Start of what the code wrote: the site
 	// began to send there.
@@ -203,7 +203,9 @@ func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id, name string
 }
 
 // StoredLog opens a complete log. While the job runs, it returns the bytes that are kept instead.
-func (s *Service) StoredLog(ctx context.Context, p auth.Principal, list, id, name string) (*os.File, []byte, error) {
+func (s *Service) StoredLog(
+	ctx context.Context, p auth.Principal, list, id, name string,
+) (*content.Reader, []byte, error) {
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, nil, err
 	}

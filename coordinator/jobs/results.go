@@ -3,16 +3,16 @@ package jobs
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"consort/coordinator/command"
+	"consort/coordinator/content"
 	"consort/shared/prov"
 	"consort/shared/uws"
 )
 
 // File is an open file of the content store, with the headers of its download.
 type File struct {
-	*os.File
+	*content.Reader
 	Name        string
 	ContentType string
 	SHA256      string
@@ -76,5 +76,5 @@ func (s *Service) openFile(j *Job, name, sha256 string, size int64, contentType 
 	if err != nil {
 		return nil, fmt.Errorf("open %s of job %s: %w", name, j.Id, err)
 	}
-	return &File{File: f, Name: name, ContentType: contentType, SHA256: sha256, Size: size}, nil
+	return &File{Reader: f, Name: name, ContentType: contentType, SHA256: sha256, Size: size}, nil
 }

@@ -15,10 +15,10 @@ package provenance
 
 import (
 	"context"
-	"os"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/content"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
@@ -31,7 +31,7 @@ type State interface {
 
 // Files is the content store.
 type Files interface {
-	Open(sha256 string) (*os.File, error)
+	Open(sha256 string) (*content.Reader, error)
 	Verify(ctx context.Context, sha256 string) error
 }
 

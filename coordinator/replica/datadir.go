@@ -17,7 +17,7 @@ import (
 
 // FormatVersion is the version of the data folder's layout. It grows with each change after which this program
 // cannot use an older folder, or an older program a new one.
-const FormatVersion = 6
+const FormatVersion = 7
 
 var (
 	// ErrLocked means that another process uses the data folder.

@@ -41,15 +41,15 @@ func TestLockDirRefuses(t *testing.T) {
 		want                error
 		message             string
 	}{
-		{"another cluster", "FORMAT", `{"format":6,"cluster":"c2","node":"n1"}`, ErrForeign, `cluster "c2"`},
-		{"another node", "FORMAT", `{"format":6,"cluster":"c1","node":"n2"}`, ErrForeign, `node "n2"`},
+		{"another cluster", "FORMAT", `{"format":7,"cluster":"c2","node":"n1"}`, ErrForeign, `cluster "c2"`},
+		{"another node", "FORMAT", `{"format":7,"cluster":"c1","node":"n2"}`, ErrForeign, `node "n2"`},
 		{"older", "FORMAT", `{"format":3,"cluster":"c1","node":"n1"}`, ErrOlder, "choose an empty folder"},
-		{"newer", "FORMAT", `{"format":7,"cluster":"c1","node":"n1","shard":3}`, ErrNewer, "upgrade"},
+		{"newer", "FORMAT", `{"format":8,"cluster":"c1","node":"n1","shard":3}`, ErrNewer, "upgrade"},
 		{"empty", "FORMAT", ``, ErrCorrupt, "backup"},
-		{"cut", "FORMAT", `{"format":6,"clus`, ErrCorrupt, "backup"},
+		{"cut", "FORMAT", `{"format":7,"clus`, ErrCorrupt, "backup"},
 		{"other JSON", "FORMAT", `{"name":"x"}`, ErrCorrupt, "backup"},
-		{"unknown key", "FORMAT", `{"format":6,"cluster":"c1","node":"n1","x":1}`, ErrCorrupt, "backup"},
-		{"no ids", "FORMAT", `{"format":6}`, ErrCorrupt, "backup"},
+		{"unknown key", "FORMAT", `{"format":7,"cluster":"c1","node":"n1","x":1}`, ErrCorrupt, "backup"},
+		{"no ids", "FORMAT", `{"format":7}`, ErrCorrupt, "backup"},
 		{"somebody's files", "thesis.tex", `\section{}`, ErrForeign, "empty folder"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestLockDirRefuses(t *testing.T) {
 }
 
 func FuzzParseFormat(f *testing.F) {
-	f.Add([]byte(`{"format":6,"cluster":"c1","node":"n1"}`))
+	f.Add([]byte(`{"format":7,"cluster":"c1","node":"n1"}`))
 	f.Add([]byte(`{"format":9}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		got, err := parseFormat(b)

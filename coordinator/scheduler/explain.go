@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,6 +22,9 @@ const WaitsForSlot = "waiting for a free slot at a site"
 // Explain returns why a job is in its phase, in one sentence for its user; it may be empty. A job that waits for a site
 // gets what it waits for now, and how its last attempt ended.
 func (s *Scheduler) Explain(j *state.Job) string {
+	if j.AttemptOpen && uws.Phase(j.Phase) == uws.Queued {
+		return cmp.Or(s.cfg.Leases.AwaitedFile(j), j.Reason)
+	}
 	waits := s.explainWait(j)
 	switch {
 	case waits == "":

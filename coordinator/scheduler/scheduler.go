@@ -34,6 +34,8 @@ type Leases interface {
 	Grant(ctx context.Context, site string, leases []siteapi.AttemptRef) (refused []siteapi.AttemptRef, err error)
 	// CheckDefinition fails if a file of the definition is missing, so that none of its jobs can start.
 	CheckDefinition(d *state.Definition) error
+	// AwaitedFile says for which file the open attempt of a job waits, or is "".
+	AwaitedFile(j *state.Job) string
 }
 
 // Files is the content store.

@@ -20,6 +20,7 @@ func (t *tx) addReference(h holder, sha string, size int64) {
 	t.put(keyContent(sha), c)
 	t.putIndex(keyReference(sha, h))
 	t.putIndex(keyReferenceOf(h, sha))
+	t.events = append(t.events, Event{Kind: FileEvent, File: sha})
 }
 
 // removeReference ends the reference of h to a file. A file without references is listed with the current time, for its

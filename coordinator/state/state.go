@@ -58,6 +58,7 @@ const (
 	SiteEvent
 	DefinitionEvent
 	AccountEvent // a user, group, token or access rule
+	FileEvent    // a stored file has a new reference
 )
 
 // Event reports that a record changed. It is published when the change can be read.
@@ -67,6 +68,7 @@ type Event struct {
 	Owner      string // JobEvent: of the job
 	Definition string // JobEvent, DefinitionEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt
+	File       string // FileEvent: its SHA-256
 	Phase      string // JobEvent
 	Version    uint64 // JobEvent
 }

@@ -81,7 +81,7 @@ func (u *upload) writeAt(a *attemptFolder, l Lease, f *os.File, b []byte, off in
 	}
 
 	if n := u.prefix.hashed - u.writebackStarted; n >= writebackEvery {
-		startWriteback(f, u.writebackStarted, n)
+		content.StartWriteback(f, u.writebackStarted, n)
 		u.writebackStarted += n
 	}
 	return nil

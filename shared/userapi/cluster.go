@@ -13,6 +13,7 @@ type Cluster struct {
 	SeenBy   string   `json:"seenBy"` // id of the node that answers
 	Level    uint32   `json:"level"`  // feature level
 	Nodes    []Node   `json:"nodes"`
+	Files    *Files   `json:"files"`    // null while they are counted for the first time
 	Problems []string `json:"problems"` // what the operator should know, in sentences
 }
 
@@ -30,6 +31,32 @@ type Node struct {
 	Level     uint32   `json:"level"` // the highest feature level that it knows
 	Free      uint64   `json:"free"`  // bytes on its disk
 	Clock     float64  `json:"clock"` // seconds by which its clock is ahead of that of SeenBy
+}
+
+// Files is a count of the stored files.
+type Files struct {
+	Store    string       `json:"store"`   // kind and settings of the file store
+	Counted  time.Time    `json:"counted"` // when the count began
+	Total    int          `json:"total"`
+	Bytes    int64        `json:"bytes"`    // of one copy of each
+	Copying  int          `json:"copying"`  // safe, but with fewer copies than wanted
+	Unsafe   int          `json:"unsafe"`   // only one node that answers has them
+	Away     int          `json:"away"`     // they cannot be read now
+	Lost     int          `json:"lost"`     // no intact copy exists
+	Examples []UnsafeFile `json:"examples"` // up to ten, the worst first
+}
+
+// UnsafeFile is a stored file that is not safe.
+type UnsafeFile struct {
+	SHA256    string `json:"sha256"`
+	Size      int64  `json:"size"`
+	Condition string `json:"condition"`     // unsafe, away or lost
+	Job       string `json:"job,omitempty"` // one that has the file
+}
+
+// RemoveNode is the optional body of DELETE /api/v1/cluster/nodes/NODE.
+type RemoveNode struct {
+	Force bool `json:"force"` // also if files would be lost or not safe
 }
 
 // InviteNode is the body of POST /api/v1/cluster/invitations.
@@ -81,8 +108,8 @@ func (c *Client) InviteNode(ctx context.Context, body InviteNode) (*NodeInvitati
 }
 
 // RemoveNode removes a coordinator, named by its id or address.
-func (c *Client) RemoveNode(ctx context.Context, node string) error {
-	return c.sendJSON(ctx, http.MethodDelete, "/cluster/nodes/"+url.PathEscape(node), nil, nil)
+func (c *Client) RemoveNode(ctx context.Context, node string, force bool) error {
+	return c.sendJSON(ctx, http.MethodDelete, "/cluster/nodes/"+url.PathEscape(node), RemoveNode{force}, nil)
 }
 
 // Transfer makes another coordinator the leader.

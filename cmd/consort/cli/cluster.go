@@ -72,11 +72,43 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 		return err
 	}
 	text := fmt.Sprintf("\nCluster %s at feature level %d, as node %s sees it.\n", status.ID, status.Level, status.SeenBy)
+	text += filesText(status.Files)
 	for _, problem := range status.Problems {
 		text += "Attention: " + problem + "\n"
 	}
-	_, err := fmt.Fprint(a.Out, safeText(text))
-	return err
+	if _, err := fmt.Fprint(a.Out, safeText(text)); err != nil || status.Files == nil {
+		return err
+	}
+	return a.printUnsafeFiles(status.Files.Examples)
+}
+
+func filesText(f *userapi.Files) string {
+	if f == nil {
+		return "Files: they are being counted; ask again later.\n"
+	}
+	verdict := "all safe"
+	if n := f.Unsafe + f.Away + f.Lost; n > 0 {
+		verdict = fmt.Sprint(n, " not safe")
+	}
+	if f.Copying > 0 {
+		verdict += fmt.Sprintf(", %d with fewer copies than wanted", f.Copying)
+	}
+	return fmt.Sprintf("Files (%s) at %s UTC: %d with %s, %s.\n",
+		f.Store, timeText(f.Counted), f.Total, bytesText(f.Bytes), verdict)
+}
+
+func (a *App) printUnsafeFiles(files []userapi.UnsafeFile) error {
+	if len(files) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, f := range files {
+		rows = append(rows, []string{f.SHA256, bytesText(f.Size), f.Condition, f.Job})
+	}
+	if _, err := fmt.Fprintln(a.Out); err != nil {
+		return err
+	}
+	return a.printTable([]string{"FILE", "SIZE", "CONDITION", "JOB"}, rows)
 }
 
 func roleText(n userapi.Node) string {
@@ -115,19 +147,21 @@ uses it gets the keys and all data of the cluster.`,
 }
 
 func (a *App) clusterRemoveCommand() *cobra.Command {
+	var force bool
 	call := func(c *userapi.Client, ctx context.Context, node string) (string, error) {
-		return node, c.RemoveNode(ctx, node)
+		return node, c.RemoveNode(ctx, node, force)
 	}
-	return command("remove NODE", "Remove a node for ever",
+	cmd := command("remove NODE", "Remove a node for ever",
 		`Remove a node, named by its id or address. It stops, and cannot start again with its data folder. The command refuses
 if the remaining nodes could not work.
 
-First let users and sites use the other nodes. If the node runs, its files are copied to the leader. If it does not,
-inputs and results that only it has are lost.`,
+Files that need the node are first copied to the others. The command refuses if that is impossible.`,
 		"  consort cluster remove c.example.org:7000", argumentCount(1, 1), operate(a, call, func(node string) error {
 			a.notify("Node %s is removed. Delete its data folder: it has the keys of the cluster.", node)
 			return nil
 		}))
+	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if files are lost or not safe without it")
+	return cmd
 }
 
 func (a *App) clusterTransferCommand() *cobra.Command {

@@ -116,6 +116,7 @@ var rules = []rule{
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},
 	{jobs.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
+	{content.ErrNotSafe, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrAway, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrDiskLow, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{replica.ErrOverloaded, http.StatusServiceUnavailable, siteapi.CodeBusy},

@@ -55,7 +55,7 @@ func SendFile(c *fiber.Ctx, f *jobs.File) error {
 
 	c.Status(status)
 	body := &fileBody{
-		SectionReader: io.NewSectionReader(f.File, from, length), Closer: f, extendDeadline: deadlineExtender(c),
+		SectionReader: io.NewSectionReader(f, from, length), Closer: f, extendDeadline: deadlineExtender(c),
 	}
 	c.Context().SetBodyStream(body, int(length))
 	return nil

@@ -42,7 +42,11 @@ func (h *Handlers) removeNode(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return sendSaved(c, false, h.Nodes.Remove(request.Context(c), request.Principal(c), node))
+	var body userapi.RemoveNode
+	if err := optionalJSON(c, &body); err != nil {
+		return err
+	}
+	return sendSaved(c, false, h.Nodes.Remove(request.Context(c), request.Principal(c), node, body.Force))
 }
 
 func (h *Handlers) transferLeadership(c *fiber.Ctx) error {

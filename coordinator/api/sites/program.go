@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/shared/userapi"
 )
@@ -38,6 +39,7 @@ func (h *Handlers) getProgram(c *fiber.Ctx) error {
 		return c.SendString(program.SHA256 + "  " + agentfile.Name + "\n")
 	}
 	return response.SendFile(c, &jobs.File{
-		File: file, Name: agentfile.Name, ContentType: fiber.MIMEOctetStream, SHA256: program.SHA256, Size: program.Size,
+		Reader: content.NewReader(file, program.Size),
+		Name:   agentfile.Name, ContentType: fiber.MIMEOctetStream, SHA256: program.SHA256, Size: program.Size,
 	})
 }

@@ -213,13 +213,8 @@ func (h *Handlers) getContent(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	info, err := f.Stat()
-	if err != nil {
-		f.Close()
-		return err
-	}
 	return response.SendFile(c, &jobs.File{
-		File: f, Name: sum, ContentType: fiber.MIMEOctetStream, SHA256: sum, Size: info.Size(),
+		Reader: f, Name: sum, ContentType: fiber.MIMEOctetStream, SHA256: sum, Size: f.Size(),
 	})
 }
 

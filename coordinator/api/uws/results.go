@@ -223,9 +223,5 @@ func (h *Handlers) sendLog(c *fiber.Ctx, name string) error {
 		c.Set(fiber.HeaderContentType, uws.PlainTextType)
 		return c.Send(data)
 	}
-	info, err := f.Stat()
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	return response.SendFile(c, &jobs.File{File: f, Name: name + ".txt", ContentType: uws.PlainTextType, Size: info.Size()})
+	return response.SendFile(c, &jobs.File{Reader: f, Name: name + ".txt", ContentType: uws.PlainTextType, Size: f.Size()})
 }

@@ -159,6 +159,9 @@ func (v *jobView) whyItWaits(d *jobData) (title, text string) {
 	if d.Attempt.GetState() == state.AttemptSubmitted {
 		return "In the batch queue of " + d.Site, joinSentences(d.Reason)
 	}
+	if waits := v.Scheduler.Explain(d.Job.Job); waits != d.Reason {
+		return waits, "The job continues by itself when the file is back."
+	}
 	return "The site " + d.Site + " prepares the job", "It fetches the inputs and gives the job to its batch system."
 }
 

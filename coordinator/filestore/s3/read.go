@@ -1,0 +1,151 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"consort/coordinator/content"
+	"consort/coordinator/filestore"
+	"consort/shared/ids"
+)
+
+// silentFor is how long reads fail at once after one has failed. One poll can need many files.
+const silentFor = 5 * time.Second
+
+var errAway = fmt.Errorf("%w: the object store does not answer", content.ErrAway)
+
+// Open opens the file on this node's disk, or else the object.
+func (s *Store) Open(sum string) (*content.Reader, error) {
+	if f, err := s.cfg.Disk.Open(sum); err == nil {
+		return f, nil
+	}
+	var read string // version
+	download := func(offset int64) (io.ReadCloser, int64, error) {
+		body, object, err := s.download(sum, offset)
+		read = version(object)
+		return body, offset + object.Size, err
+	}
+	return filestore.OpenRemote(sum, download, func() {
+		s.cfg.Logger.Error("an object is damaged; restore it from a backup, or upload it again", "object", s.key(sum))
+		s.damaged.Store(sum, read)
+		s.uploaded.Delete(sum)
+	})
+}
+
+func (s *Store) download(sum string, offset int64) (io.ReadCloser, minio.ObjectInfo, error) {
+	var options minio.GetObjectOptions
+	if offset > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer time.AfterFunc(askTimeout, cancel).Stop()
+	b := body{cancel: cancel}
+	object, err := s.ask(sum, func() (object minio.ObjectInfo, err error) {
+		b.ReadCloser, object, _, err = minio.Core{Client: s.client}.GetObject(ctx, s.cfg.Bucket.Name, s.key(sum), options)
+		return object, err
+	})
+	if err != nil {
+		cancel()
+		return nil, object, err
+	}
+	return b, object, nil
+}
+
+type body struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b body) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}
+
+// Stat returns the size of the file on this node's disk, or else that of the object.
+func (s *Store) Stat(sum string) (content.File, error) {
+	if file, err := s.cfg.Disk.Stat(sum); err == nil {
+		return file, nil
+	}
+	object, err := s.statObject(sum)
+	return content.File{SHA256: sum, Size: object.Size}, err
+}
+
+func (s *Store) statObject(sum string) (minio.ObjectInfo, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+	defer cancel()
+	return s.ask(sum, func() (minio.ObjectInfo, error) {
+		return s.client.StatObject(ctx, s.cfg.Bucket.Name, s.key(sum), minio.StatObjectOptions{})
+	})
+}
+
+// ask makes a request about an object, and returns the errors of filestore.Store.
+func (s *Store) ask(sum string, request func() (minio.ObjectInfo, error)) (object minio.ObjectInfo, err error) {
+	if !ids.ValidSHA256(sum) {
+		return object, fmt.Errorf("%q: %w", sum, content.ErrNotFound)
+	}
+	if since := s.silentSince.Load(); since != nil && time.Since(*since) < silentFor {
+		return object, errAway
+	}
+	switch object, err = request(); {
+	case isMissing(err):
+		return object, fmt.Errorf("%s: %w", sum, content.ErrNotFound)
+	case err != nil || object.Size < 0:
+		s.cfg.Logger.Warn("read from the object store", "object", s.key(sum), "error", err)
+		if minio.ToErrorResponse(err).StatusCode == 0 { // an answer may concern only this object
+			s.silentSince.Store(new(time.Now()))
+		}
+		return object, errAway
+	case s.isDamaged(sum, object):
+		return object, fmt.Errorf("%s: %w", sum, content.ErrCorrupt)
+	}
+	return object, nil
+}
+
+func (s *Store) isDamaged(sum string, object minio.ObjectInfo) bool {
+	damaged, ok := s.damaged.Load(sum)
+	return ok && damaged == version(object)
+}
+
+// Inspect lists the objects from the first of the files to the last.
+func (s *Store) Inspect(ctx context.Context, files []content.File) []filestore.Condition {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	first, last := files[0].SHA256, files[len(files)-1].SHA256
+	found := map[content.File]bool{}
+	err := s.list(ctx, s.key(first[:len(first)-1]), func(sum string, object minio.ObjectInfo) bool {
+		found[content.File{SHA256: sum, Size: object.Size}] = !s.isDamaged(sum, object)
+		return sum < last
+	})
+
+	conditions := make([]filestore.Condition, len(files))
+	for i, f := range files {
+		conditions[i] = filestore.Lost
+		if found[f] {
+			conditions[i] = filestore.Complete
+		} else if _, notHere := s.cfg.Disk.Stat(f.SHA256); notHere == nil {
+			conditions[i] = filestore.Unsafe
+		} else if err != nil {
+			conditions[i] = filestore.Away
+		}
+	}
+	return conditions
+}
+
+// list calls fn for the stored files after a key, until it returns false.
+func (s *Store) list(ctx context.Context, after string, fn func(sum string, object minio.ObjectInfo) bool) error {
+	options := minio.ListObjectsOptions{Prefix: s.prefix(), StartAfter: after, Recursive: true}
+	for object := range s.client.ListObjectsIter(ctx, s.cfg.Bucket.Name, options) {
+		if object.Err != nil {
+			return object.Err
+		}
+		if sum := path.Base(object.Key); ids.ValidSHA256(sum) && object.Key == s.key(sum) && !fn(sum, object) {
+			return nil
+		}
+	}
+	return ctx.Err()
+}

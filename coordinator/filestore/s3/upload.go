@@ -1,0 +1,84 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+
+	"consort/coordinator/content"
+)
+
+const parallelUploads = 16
+
+// MakeSafe uploads the files that are on this node's disk, and looks for the objects of the others.
+func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
+	work, failed := errgroup.WithContext(ctx)
+	work.SetLimit(parallelUploads)
+	for _, f := range files {
+		work.Go(func() error {
+			if failed.Err() != nil {
+				return failed.Err()
+			}
+			return s.makeSafe(ctx, f.SHA256)
+		})
+	}
+	return work.Wait()
+}
+
+// makeSafe also uploads a file whose object exists. That repairs it, and protects it from removeUnused.
+func (s *Store) makeSafe(ctx context.Context, sum string) error {
+	if at, ok := s.uploaded.Load(sum); ok && time.Since(at.(time.Time)) < s.diskTime() {
+		return nil
+	}
+	err := s.upload(ctx, sum)
+	if content.IsUnreadable(err) {
+		_, err = s.statObject(sum)
+	}
+	return err
+}
+
+// upload copies a file from the disk to the bucket. A repeated request waits for the upload of the first.
+func (s *Store) upload(ctx context.Context, sum string) error {
+	_, err, _ := s.uploads.Do(sum, func() (any, error) {
+		f, err := s.cfg.Disk.Open(sum)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		if !s.owned.Load() {
+			err = s.checkOwner(ctx)
+		}
+		if err == nil {
+			err = s.put(ctx, s.key(sum), f, f.Size())
+		}
+		if err != nil {
+			s.cfg.Logger.Warn("write to the object store", "object", s.key(sum), "error", err)
+			return nil, fmt.Errorf("%w: the object store does not take it", content.ErrNotSafe)
+		}
+		s.uploaded.Store(sum, time.Now())
+		s.damaged.Delete(sum)
+		return nil, nil
+	})
+	return err
+}
+
+// put lets the server check each part by its MD5, which all servers support. r is read once and in order, so that a
+// content.Reader can check the SHA-256.
+func (s *Store) put(ctx context.Context, key string, r io.Reader, size int64) error {
+	if size <= content.SmallFile {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 3*askTimeout)
+		defer cancel()
+	} else if err := s.largeSlots.Acquire(ctx, 1); err != nil {
+		return err
+	} else {
+		defer s.largeSlots.Release(1)
+	}
+	_, err := s.client.PutObject(ctx, s.cfg.Bucket.Name, key, struct{ io.Reader }{r}, size,
+		minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true})
+	return err
+}

@@ -1,0 +1,88 @@
+package filestore_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"consort/coordinator"
+	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
+	"consort/shared/userapi"
+)
+
+func TestObjectStoreIsAway(t *testing.T) {
+	withS3(t, 1, func(w *world) {
+		f := w.upload(0, random(17<<20)) // in two parts
+		w.settle(f)
+		w.bucket.Stop()
+		w.stop(0)
+		w.start(0)
+		n := w.nodes[0]
+		w.wantBusy(n.Get(f.path))
+		w.wantBusy(w.tryUpload(0, random(10)))
+		w.waitCount("the file counts as away", func(c *userapi.Files) bool { return c.Away == 1 && c.Lost == 0 })
+		n.Post(f.job+"/phase", "PHASE", "RUN")
+		n.AddSite("brest").TakeLease()
+		if j := n.View(f.job); j.Phase != "QUEUED" || !strings.Contains(j.Reason, "the object store does not answer") {
+			t.Errorf("%s: %s", j.Phase, j.Reason)
+		}
+
+		w.bucket.Start()
+		w.eventually("the file is back", func() bool { return n.Get(f.path).Status == http.StatusOK })
+		w.wantReadable(0, f, w.upload(0, random(10)))
+	})
+}
+
+// TestMoveToObjectStore also shows what happens after a restore: the files are on the disk, and the owner is another.
+func TestMoveToObjectStore(t *testing.T) {
+	server, w := testenv.NewS3Server(t), newWorld(t, 1)
+	f, owner := w.upload(0, random(100)), filepath.Join(server.Folder, w.nodes[0].Cluster().ID, "owner")
+	w.stop(0)
+	w.start(0, inBucket(server))
+	w.waitHolders(0, f)
+	w.wantReadable(0, f)
+
+	w.stop(0)
+	w.damage(owner)
+	if got := failedStart(t, w.nodes[0].Config); !strings.Contains(got, "delete the object") {
+		t.Error(got)
+	}
+	w.must(os.Remove(owner))
+	w.start(0)
+	w.wantReadable(0, f)
+}
+
+func TestWrongBucket(t *testing.T) {
+	server := testenv.NewS3Server(t)
+	for want, mistake := range map[string]option{
+		"bucket does not exist": func(c *coordinator.Config) { c.Files.S3.Name = "other" },
+		"signature":             func(c *coordinator.Config) { c.Files.S3.SecretKeyFile = "testdata/trial/definition.toml" },
+		"secret_key_file":       func(c *coordinator.Config) { c.Files.S3.SecretKeyFile = "missing" },
+		"ca_file":               func(c *coordinator.Config) { c.Files.S3.CAFile = server.SecretFile },
+	} {
+		got := failedStart(t, coordtest.NewConfig(t, inBucket(server), mistake))
+		if !strings.HasPrefix(got, "files.s3: ") || !strings.Contains(got, want) || strings.Contains(got, "\n") {
+			t.Errorf("want one line with %q; got %s", want, got)
+		}
+	}
+}
+
+func TestWrongSettings(t *testing.T) {
+	for text, want := range map[string]string{
+		"[files]\ncopies = 1":                          "files.copies",
+		"[files]\ncopies = 3\n[files.s3]\nurl = ''":    "no effect",
+		"[files.s3]\nurl = 'https://s3.example/files'": "files.s3.url",
+		"[files.s3]\nurl = 'https://s3.example'":       "files.s3.bucket",
+	} {
+		path := filepath.Join(t.TempDir(), "coordinator.toml")
+		if err := os.WriteFile(path, []byte("data = 'data'\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := coordinator.LoadFile(path); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

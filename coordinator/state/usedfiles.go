@@ -1,0 +1,39 @@
+package state
+
+import (
+	"github.com/dgraph-io/badger/v4"
+	"google.golang.org/protobuf/proto"
+
+	"consort/shared/ids"
+)
+
+// EachUsedFile calls fn for the files with references, in the order of their SHA-256, until it returns false. It begins
+// after a SHA-256, or with the first file if that is "".
+func (v *View) EachUsedFile(after string, fn func(sha string, size int64) (more bool)) error {
+	var start key
+	if after != "" {
+		start = append(keyContent(after), 0)
+	}
+	return v.forEach(newKey(tagContent), start, func(item *badger.Item) (bool, error) {
+		var c Content
+		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, &c) }); err != nil {
+			return false, corruptRecord(item.Key(), err)
+		}
+		return c.Refs == 0 || fn(hexSHA(item.Key()[1:]), c.Size), nil
+	})
+}
+
+// JobWithFile returns the id of one job that refers to a file, or "".
+func (v *View) JobWithFile(sha string) (id string, err error) {
+	if !ids.ValidSHA256(sha) {
+		return "", nil
+	}
+	prefix := newKey(tagReference).sha(sha)
+	err = v.forEach(prefix, nil, func(item *badger.Item) (bool, error) {
+		if h := item.Key()[len(prefix):]; h[0] == holderJob || h[0] == holderLogs {
+			id = string(h[1 : len(h)-8])
+		}
+		return id == "", nil
+	})
+	return id, err
+}
