@@ -40,7 +40,7 @@ func (r release) program(t *testing.T) string {
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	cmd := exec.Command("../../../scripts/faults/goclock", "build", "-tags", r.tags, "-o", path,
+	cmd := exec.Command("../../../scripts/faults/goclock", "build", "-tags", "failpoint,"+r.tags, "-o", path,
 		"-gcflags", "all=-dwarf=false", // faster: with another package time, all packages are compiled again
 		"-ldflags", "-s -w -X consort/shared/telemetry.version="+r.version, "consort/cmd/consort")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -60,6 +60,7 @@ type programs struct {
 	disks     map[int]string
 	installed map[int]string // the program of a node's next start
 	processes map[int]*os.Process
+	failpoint string // of the next starts
 }
 
 func newPrograms(t *testing.T, size int) deployment { return newProgramsOf(t, size, current) }
@@ -87,6 +88,7 @@ func (d *programs) launch(node int, join string, log io.Writer) *process {
 	if join != "" {
 		cmd.Args = append(cmd.Args, "--join", join)
 	}
+	cmd.Env = append(os.Environ(), "CONSORT_FAILPOINT="+d.failpoint)
 	cmd.Stdout, cmd.Stderr = log, log
 	must(d.t, cmd.Start())
 	d.processes[node] = cmd.Process

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -32,10 +31,18 @@ var faults = []fault{
 	{name: "clock behind", cause: func(l *load, node int) { moveClock(l, node, -time.Hour) }},
 	{name: "clock ahead", cause: func(l *load, node int) { moveClock(l, node, time.Hour) }},
 	{name: "full disk", cause: fillDisk},
+	{name: "lost disk", cause: loseDisk},
+	{name: "damaged files", cause: damageFiles},
 	{name: "pause", cause: pauseNode, onlyPrograms: true},
 	{name: "failing fsync", cause: failSync, onlyPrograms: true},
 	{name: "power cut of one", cause: cutPowerOfOne, onlyPrograms: true},
 	{name: "power cut of all", cause: cutPowerOfAll, onlyPrograms: true},
+	{name: "power cut in an upload", cause: cutPowerAt("content-mid-upload"), onlyPrograms: true},
+	{name: "power cut in a seal", cause: cutPowerAt("content-mid-move"), onlyPrograms: true},
+	{name: "power cut in a copy", cause: cutPowerAt("content-mid-copy"), onlyPrograms: true},
+	{name: "power cut in a commit", cause: cutPowerAt("coordinator-after-commit"), onlyPrograms: true},
+	{name: "power cut in a repair", cause: cutPowerInRepair, onlyPrograms: true},
+	{name: "power cut of all, lost files", cause: cutPowerAndLoseFiles, onlyPrograms: true},
 }
 
 // suffer causes a fault, and waits until the cluster has recovered. It returns the longest outage.
@@ -146,21 +153,10 @@ func installSnapshot(l *load, node int) {
 	l.t.Fatal("no node has sent a copy of the state")
 }
 
-// replaceNode removes the node that has no files, and adds a new one on its host. If the fault is meant for the
-// leader, that node becomes the leader first.
-func replaceNode(l *load, meant int) {
-	node := int(l.noUploads.Load())
-	if meant == l.leader() {
-		l.transfer(node)
-	}
+// replaceNode removes a running node, and adds a new one on its host.
+func replaceNode(l *load, node int) {
 	id, p := l.id(node), l.release(node)
-	l.eventually("the node is removed", func() error {
-		a := l.operate(l.others(node)[0], http.MethodDelete, "/cluster/nodes/"+id, nil, nil)
-		if a.status == http.StatusNotFound { // an earlier try has removed it
-			return nil
-		}
-		return a.err
-	})
+	l.removeNode(node, id)
 	l.wantFailure(node, p, "removed")
 	l.holdFault()
 
@@ -169,7 +165,6 @@ func replaceNode(l *load, meant int) {
 
 	must(l.t, os.RemoveAll(l.dataDir(node)))
 	l.join(node)
-	l.noUploads.Store(0)
 }
 
 func moveClock(l *load, node int, offset time.Duration) {

@@ -20,6 +20,7 @@ func (l *load) finish() {
 	l.repeatOpenCreates()
 	l.waitIdle()
 	l.stopSites()
+	l.waitCopies(true)
 	for _, node := range l.nodes {
 		user{l, node}.checkNode()
 	}
@@ -90,6 +91,9 @@ func (u user) checkNode() {
 			u.addViolation("node %d: %s is %q, but %q in the list", u.node, j.label(), o.phase, phase)
 		}
 		delete(listed, j.id)
+		if o.outcome == done && j.input() != nil {
+			u.checkInput(j)
+		}
 		if o.phase == uws.Completed {
 			u.answered(func() operation { return u.download(u.t.Context(), j) })
 			u.checkProvenance(j, o.result)
@@ -129,6 +133,13 @@ func (u user) listAll(token string) map[string]userapi.Summary {
 			return all
 		}
 		query.Set("cursor", page.Next)
+	}
+}
+
+func (u user) checkInput(j job) {
+	a := u.fetch(request{method: http.MethodGet, path: j.path() + "/parameters/data", token: coordtest.Alice})
+	if !bytes.Equal(a.body, j.input()) {
+		u.addViolation("node %d: the input of %s is %.200q", u.node, j.label(), a.body)
 	}
 }
 

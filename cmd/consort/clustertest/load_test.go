@@ -21,8 +21,6 @@ type load struct {
 
 	stopUsers, stopSites func()
 
-	// noUploads is a node that will be replaced. A file has only one copy, which would be lost with the node.
-	noUploads atomic.Int64
 	// badDisk is whether a disk fails. Only then can a node answer with an internal error.
 	badDisk atomic.Bool
 }

@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"mime/multipart"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"consort/shared/userapi"
@@ -24,6 +27,7 @@ type request struct {
 	key          string     // Idempotency-Key
 	form         url.Values // the body, or
 	message      any        // the body as JSON
+	input        []byte     // a file that is sent with the form
 	into         any        // receives the JSON of a successful answer
 }
 
@@ -43,6 +47,9 @@ func (c *cluster) send(ctx context.Context, node int, r request) answer {
 		body, _ = json.Marshal(r.message)
 		contentType = "application/json"
 	}
+	if r.input != nil {
+		body, contentType = r.multipart()
+	}
 	q, err := http.NewRequestWithContext(ctx, r.method, c.url(node)+r.path, bytes.NewReader(body))
 	if err != nil {
 		return answer{err: err}
@@ -61,6 +68,18 @@ func (c *cluster) send(ctx context.Context, node int, r request) answer {
 	}
 	defer response.Body.Close()
 	return readAnswer(response, r.into)
+}
+
+func (r request) multipart() (body []byte, contentType string) {
+	var buffer bytes.Buffer // which never fails
+	form := multipart.NewWriter(&buffer)
+	for _, name := range slices.Sorted(maps.Keys(r.form)) {
+		_ = form.WriteField(name, r.form.Get(name))
+	}
+	file, _ := form.CreateFormFile("data", "data.txt")
+	_, _ = file.Write(r.input)
+	_ = form.Close()
+	return buffer.Bytes(), form.FormDataContentType()
 }
 
 func readAnswer(response *http.Response, into any) answer {

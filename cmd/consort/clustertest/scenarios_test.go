@@ -18,7 +18,7 @@ type setup struct {
 
 var setups = []setup{
 	{"process3", newInProcess, 3, "."},
-	{"process5", newInProcess, 5, "kill of one|partition|membership"},
+	{"process5", newInProcess, 5, "kill of one|partition|membership|lost disk"},
 	{"programs3", newPrograms, 3, "."},
 	{"programs5", newPrograms, 5, ""},
 }
@@ -47,7 +47,6 @@ func TestHistories(t *testing.T) {
 
 func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
 	l := s.newLoad(t)
-	l.noUploads.Store(1)
 	l.begin(3 * s.size)
 
 	_, hasPrograms := l.deployment.(*programs)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
+	"consort/coordinator/content"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -163,7 +165,7 @@ func (a attempt) run(ctx context.Context) {
 		return
 	}
 	a.untilAnswered(ctx, func(node int) outcome {
-		if int64(node) == a.noUploads.Load() || !a.upload(ctx, node).isAnswer() {
+		if !a.upload(ctx, node).isAnswer() {
 			return unknown
 		}
 		return a.commit(ctx, node) // also if the upload was refused: an earlier commit may be the reason
@@ -213,6 +215,9 @@ func (a attempt) report(ctx context.Context) outcome {
 // output returns the only output, which differs from those of all other attempts.
 func (a attempt) output() ([]byte, siteapi.ManifestFile) {
 	data := fmt.Appendf(nil, "result of %s, attempt %d\n", a.label, a.ref.Epoch)
+	if strings.HasSuffix(a.label, "03") { // large files are checked in another way
+		data = append(data, make([]byte, content.SmallFile)...)
+	}
 	return data, siteapi.ManifestFile{Output: "answer", Path: "answer.txt", SHA256: hash(data), Size: int64(len(data))}
 }
 

@@ -32,6 +32,14 @@ type job struct {
 func (j job) label() string { return fmt.Sprint("job-", j.number) }
 func (j job) path() string  { return jobsPath + "/" + j.id }
 
+// input returns the file that is uploaded with the job. Most have none.
+func (j job) input() []byte {
+	if j.number%4 != 0 {
+		return nil
+	}
+	return []byte("input of " + j.label())
+}
+
 // jobs are the jobs of all users.
 type jobs struct {
 	mu  sync.Mutex
@@ -95,7 +103,7 @@ func (u user) create(ctx context.Context, k kind, j job) operation {
 		form.Set("PHASE", "RUN")
 	}
 	a := u.try(ctx, &o, request{
-		method: http.MethodPost, path: jobsPath, token: coordtest.Alice, key: j.label(), form: form,
+		method: http.MethodPost, path: jobsPath, token: coordtest.Alice, key: j.label(), form: form, input: j.input(),
 	})
 	if o.outcome == done {
 		o.id = path.Base(a.location)
