@@ -63,6 +63,8 @@ type Agent struct {
 
 	// Leases that an earlier process may not have confirmed; used by the polling goroutine only.
 	oldLeases []*attempt.Attempt
+	// A poll of this process was answered; used by the polling goroutine only.
+	answered bool
 
 	wg   sync.WaitGroup
 	stop context.CancelCauseFunc
@@ -190,7 +192,7 @@ func (a *Agent) connect(key ed25519.PrivateKey) error {
 	}
 	a.client, err = client.New(client.Config{
 		Servers: a.cfg.Servers, Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Key: key, Version: a.cfg.Version, TLS: conf,
-		Logger: a.logger,
+		NodesFile: a.cfg.NodesFile(), Logger: a.logger,
 	})
 	if err != nil {
 		return err

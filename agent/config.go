@@ -131,6 +131,9 @@ func LoadConfig(path string) (Config, error) {
 	return cfg, nil
 }
 
+// NodesFile returns the file with the addresses of the coordinators that the agent has learned.
+func (c *Config) NodesFile() string { return filepath.Join(c.State, "nodes.json") }
+
 // Validate returns an error that names the key to change.
 func (c *Config) Validate() error {
 	switch {

@@ -182,7 +182,8 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		}
 	}
 
-	if len(a.oldLeases) > 0 { // they are confirmed after this poll, so it must not be held
+	// The first answer has the addresses of all coordinators, and old leases are confirmed after it.
+	if !a.answered {
 		r.Wait = 0
 	}
 
@@ -211,6 +212,7 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 
 // applyAnswer does what the answer to a poll requests. It reports whether there was anything new.
 func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (news bool) {
+	news, a.answered = !a.answered, true
 	a.pusher.switchServer(answer.SFTP)
 
 	for _, ref := range answer.Cancel {

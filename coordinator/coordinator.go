@@ -257,7 +257,7 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	s.api, err = api.New(api.Config{
 		Routes: routes, Guard: guard, Logger: s.cfg.Logger.With("part", "http"),
-		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice,
+		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult,
 	})

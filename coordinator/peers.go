@@ -91,10 +91,21 @@ func (s *Server) describeSelf() *command.Node {
 	n := &command.Node{Id: s.identity.Node, Version: s.cfg.Version, Level: command.KnownLevel}
 	if s.cfg.Cluster.Peer != "" {
 		n.Peer = s.peerAddress()
-		n.Url = cmp.Or(strings.TrimSuffix(s.cfg.Cluster.URL, "/"), s.urlOf(s.reachable(s.cfg.HTTP, s.http)))
+		n.Url = cmp.Or(s.cfg.Cluster.URL, s.cfg.PublicURL, s.urlOf(s.reachable(s.cfg.HTTP, s.http)))
+		n.Url = strings.TrimRight(n.Url, "/")
 		n.Sftp = cmp.Or(s.cfg.PublicSFTP, s.reachable(s.cfg.SFTP, s.sftp))
 	}
 	return n
+}
+
+// nodeURLs returns the addresses at which clients reach the members.
+func (s *Server) nodeURLs() []string {
+	urls := []string{strings.TrimRight(s.cfg.PublicURL, "/")} // links have this one
+	for _, n := range s.nodes.Nodes() {
+		urls = append(urls, n.Url)
+	}
+	slices.Sort(urls)
+	return slices.DeleteFunc(slices.Compact(urls), func(url string) bool { return url == "" })
 }
 
 // reachable returns the host:port of a listener for other hosts. If it listens on all addresses, the host is that of

@@ -15,6 +15,7 @@ import (
 
 // Self returns what the coordinators know about this site. It fails if they do not accept the site's key.
 func (c *Client) Self(ctx context.Context) (siteapi.Self, error) {
+	c.servers.Check(ctx, c.servers.Current())
 	var answer siteapi.Self
 	err := c.call(ctx, &request{method: http.MethodGet, path: siteapi.SelfPath, timeout: smallTimeout}, &answer)
 	return answer, err
@@ -22,6 +23,7 @@ func (c *Client) Self(ctx context.Context) (siteapi.Self, error) {
 
 // Definition returns a published definition with its files. ref is a name or NAME@VERSION.
 func (c *Client) Definition(ctx context.Context, ref string) (siteapi.DefinitionFiles, error) {
+	c.servers.Check(ctx, c.servers.Current())
 	var answer siteapi.DefinitionFiles
 	r := &request{method: http.MethodGet, path: siteapi.DefinitionPath + "/" + url.PathEscape(ref), timeout: sealTimeout}
 	err := c.call(ctx, r, &answer)

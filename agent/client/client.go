@@ -1,5 +1,5 @@
 // Package client calls the coordinators' site API for an agent. It signs each request. It uses one coordinator as
-// long as that works, and then the next.
+// long as that works, and then another one. See package failover.
 //
 // If no coordinator answers, most calls are repeated until their context ends, even for days. See repeat.
 package client
@@ -24,6 +24,7 @@ import (
 
 	"golang.org/x/net/http/httpproxy"
 
+	"consort/shared/failover"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -42,6 +43,7 @@ const (
 // Config of a Client.
 type Config struct {
 	Servers   []string           // base URLs of the coordinators, in order of preference; at least one
+	NodesFile string             // keeps the URLs of the other coordinators; empty: they are not kept
 	Site      string             // name of the site
 	ClusterID string             // the coordinators' cluster
 	Key       ed25519.PrivateKey // the site's identity
@@ -56,7 +58,7 @@ type Config struct {
 type Client struct {
 	cfg         Config
 	http        *http.Client
-	server      atomic.Int64 // index in Servers of the one in use
+	servers     *failover.Servers
 	clockOffset atomic.Int64 // nanoseconds to add to the site's clock for the coordinators' time
 
 	created    time.Time    // with its monotonic reading
@@ -77,7 +79,6 @@ func New(cfg Config) (*Client, error) {
 		servers[i] = base
 	}
 
-	cfg.Servers = servers
 	if len(cfg.Key) != ed25519.PrivateKeySize {
 		return nil, errors.New("the site's key is not an Ed25519 private key")
 	}
@@ -85,7 +86,8 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Client{cfg: cfg, http: newHTTP(cfg.TLS), created: time.Now()}, nil
+	h := newHTTP(cfg.TLS)
+	return &Client{cfg: cfg, http: h, servers: failover.New(h, servers, cfg.NodesFile), created: time.Now()}, nil
 }
 
 // Close closes idle connections. Running calls end with their contexts.
@@ -201,7 +203,7 @@ func RetryAfter(err error) time.Duration {
 }
 
 // call sends a request once and decodes the response into answer. If the server cannot be reached or has a problem,
-// the next call uses the next server.
+// the next call uses another server.
 func (c *Client) call(ctx context.Context, r *request, answer any) error {
 	if r.timeout > 0 {
 		var cancel context.CancelFunc
@@ -230,24 +232,25 @@ func (c *Client) call(ctx context.Context, r *request, answer any) error {
 
 // send returns a response with a status below 300, whose body the caller must close, or an error.
 func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
-	index := c.server.Load()
-	server := c.cfg.Servers[int(index)%len(c.cfg.Servers)]
+	server := c.servers.Current()
 	req, err := c.build(ctx, server, r)
 	if err != nil {
 		return nil, &localError{err}
 	}
 
 	sent := time.Now()
-	resp, err := c.http.Do(req)
+	resp, err := c.servers.DoWatched(server, req)
 	if err != nil {
-		if ctx.Err() == nil || errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			c.switchServer(index)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			ctx = context.WithoutCancel(ctx) // Leave has its own time limit
 		}
+		c.servers.Leave(ctx, server)
 		return nil, err
 	}
 
 	c.adjustClock(sent, resp)
 	if resp.StatusCode < 300 {
+		c.servers.Learn(resp.Header)
 		c.lastAnswer.Store(int64(time.Since(c.created)))
 		return resp, nil
 	}
@@ -259,13 +262,10 @@ func (c *Client) send(ctx context.Context, r *request) (*http.Response, error) {
 	}
 
 	if e.Status >= 500 || e.Code == "" {
-		c.switchServer(index)
+		c.servers.Leave(ctx, server)
 	}
 	return nil, e
 }
-
-// switchServer selects the next server, unless another call has done so since index was read.
-func (c *Client) switchServer(index int64) { c.server.CompareAndSwap(index, index+1) }
 
 func (c *Client) build(ctx context.Context, server string, r *request) (*http.Request, error) {
 	var body io.ReadCloser
@@ -299,6 +299,7 @@ func (c *Client) build(ctx context.Context, server string, r *request) (*http.Re
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
+	req.Header.Set(failover.NodesHeader, "?")
 	req.Header.Set("User-Agent", "consort-agent/"+c.cfg.Version)
 	return req, nil
 }

@@ -32,7 +32,10 @@ func serve(t *testing.T, handlers ...http.HandlerFunc) (*Client, ed25519.PublicK
 	}
 	cfg := Config{Site: "meudon", ClusterID: "c1", Key: private, Version: "test"}
 	for _, h := range handlers {
-		s := httptest.NewServer(h)
+		mux := http.NewServeMux()
+		mux.Handle("/", h)
+		mux.HandleFunc("/readyz", func(http.ResponseWriter, *http.Request) {})
+		s := httptest.NewServer(mux)
 		t.Cleanup(s.Close)
 		cfg.Servers = append(cfg.Servers, s.URL+"/")
 	}

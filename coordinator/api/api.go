@@ -48,6 +48,9 @@ type Config struct {
 	CatchUp func(context.Context) (context.Context, error)
 	// Notice returns a message for the operator of a node that is ready, or "". /readyz shows it. Default: always "".
 	Notice func() string
+	// ClusterID and NodeURLs are for clients that change to another node by themselves. Default: they learn nothing.
+	ClusterID string
+	NodeURLs  func() []string
 	// Registerer registers the metrics. Default: they are not published.
 	Registerer prometheus.Registerer
 	// PublicURL is the base of absolute links, such as "https://consort.example.org". Default: scheme and host of the
@@ -149,7 +152,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Server().Handler = withBusyMark(allowUnknownMethods(s.app.Server().Handler))
 	s.app.Server().ConnState = markIdle
 
-	s.app.Use(s.handleRequest, s.checkProtocol, s.prepareAnswer)
+	s.app.Use(s.handleRequest, s.checkProtocol, s.prepareAnswer, s.listNodes)
 	s.app.Get("/healthz", health(func() error { return nil }, func() string { return "" }))
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
 	s.app.Use(s.catchUp, s.authenticate, s.refuseCrossOrigin)

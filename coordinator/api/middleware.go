@@ -24,6 +24,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
+	"consort/shared/failover"
 	"consort/shared/ids"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
@@ -152,6 +153,19 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	return c.Next()
+}
+
+// listNodes adds the addresses of all nodes, if the client asks for them. A node that fails may have an old list.
+func (s *Server) listNodes(c *fiber.Ctx) error {
+	if s.cfg.NodeURLs == nil || c.Get(failover.NodesHeader) == "" {
+		return c.Next()
+	}
+	err := c.Next()
+	c.Set(failover.ClusterHeader, s.cfg.ClusterID)
+	if err == nil && c.Response().StatusCode() < http.StatusBadRequest {
+		c.Set(failover.NodesHeader, cmp.Or(strings.Join(s.cfg.NodeURLs(), " "), request.Base(c)))
+	}
+	return err
 }
 
 // scheme returns the scheme of the connection. It ignores X-Forwarded-Proto, which any client can send. Behind a proxy,

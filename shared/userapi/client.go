@@ -1,6 +1,7 @@
 package userapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
+
+	"consort/shared/failover"
 )
 
 // APIPrefix is the path prefix of the JSON API.
@@ -30,9 +34,9 @@ var ErrConfig = errors.New("bad client configuration")
 type Config struct {
 	// Server is the base URL, such as https://consort.example. It may have a path.
 	Server string
-	// Token is the bearer token. The client sends it to this server only. Empty: anonymous.
+	// Token is the bearer token. The client sends it only to this server and its nodes. Empty: anonymous.
 	Token string
-	// User and Password are sent instead of a token, to this server only.
+	// User and Password are sent instead of a token.
 	User, Password string
 	// HTTPClient sends the requests; its CheckRedirect is replaced. Nil: a client with the proxies of the environment.
 	HTTPClient *http.Client
@@ -41,17 +45,22 @@ type Config struct {
 	// RetryFor is how long a call is repeated while the server is busy or does not answer. Only calls that are safe to
 	// repeat are repeated. Zero: 10 s; negative: never.
 	RetryFor time.Duration
+	// LearnNodes lets the client learn the other nodes of the server's cluster, and use them when the server fails.
+	LearnNodes bool
+	// NodesFile keeps their addresses for the next process. Empty: they are not kept.
+	NodesFile string
 }
 
-// Client sends requests to one server. It is safe for concurrent use.
+// Client sends requests to one server, or to the nodes of its cluster. It is safe for concurrent use.
 type Client struct {
-	server    *url.URL
-	base      string // URL of the server without a final slash
-	token     string
-	user      *url.Userinfo // nil: the token is sent
-	userAgent string
-	retryFor  time.Duration
-	http      *http.Client
+	servers    *failover.Servers
+	learnNodes bool
+	base       string // URL of the server without a final slash
+	token      string
+	user       *url.Userinfo // nil: the token is sent
+	userAgent  string
+	retryFor   time.Duration
+	http       *http.Client
 }
 
 // New returns a client. It does not connect yet. Its errors wrap ErrConfig.
@@ -71,7 +80,7 @@ func New(cfg Config) (*Client, error) {
 	}
 
 	c := &Client{
-		server: server, base: strings.TrimRight(server.String(), "/"), token: cfg.Token,
+		learnNodes: cfg.LearnNodes, base: strings.TrimRight(server.String(), "/"), token: cfg.Token,
 		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor,
 	}
 	if cfg.User != "" {
@@ -89,6 +98,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	httpClient.CheckRedirect = c.checkRedirect
 	c.http = &httpClient
+	c.servers = failover.New(c.http, []string{c.base}, cfg.NodesFile)
 	return c, nil
 }
 
@@ -119,14 +129,40 @@ func (c *Client) checkRedirect(next *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return fmt.Errorf("redirected more than %d times", maxRedirects)
 	}
-	if !c.sameOrigin(next.URL) {
+	if !c.isOwn(next.URL) {
 		next.Header.Del("Authorization")
+		return nil
 	}
+
+	// Nodes may write links with a common name, which can be the address that has failed.
+	target, err := url.Parse(c.linkAt(c.servers.Current(), next.URL.String()))
+	if err != nil {
+		return err
+	}
+	next.URL, next.Host = target, ""
+	next.Header["Authorization"] = via[len(via)-1].Header["Authorization"]
 	return nil
 }
 
-func (c *Client) sameOrigin(u *url.URL) bool {
-	return u.Scheme == c.server.Scheme && strings.EqualFold(u.Host, c.server.Host)
+// ownServers returns the base URLs that may get the token. The current one may be a node that is being removed.
+func (c *Client) ownServers() []string { return append(c.servers.All(), c.servers.Current()) }
+
+// isOwn reports whether a URL has the origin of the server or of one of its nodes.
+func (c *Client) isOwn(u *url.URL) bool {
+	return slices.ContainsFunc(c.ownServers(), func(base string) bool {
+		server, err := url.Parse(base)
+		return err == nil && u.Scheme == server.Scheme && strings.EqualFold(u.Host, server.Host)
+	})
+}
+
+// linkAt turns a link to any node into one to the given server. It does not change other links.
+func (c *Client) linkAt(server, link string) string {
+	for _, base := range c.ownServers() {
+		if rest, ok := strings.CutPrefix(link, base+"/"); ok {
+			return server + "/" + rest
+		}
+	}
+	return link
 }
 
 // request is one call. It can be sent several times.
@@ -140,49 +176,66 @@ type request struct {
 	length     int64            // of the body; 0: no body
 	repeatable bool             // it is safe to send the request again when the result of the first try is unknown
 	tries      int              // how often it was sent
+	stallAfter time.Duration    // without any data; 0: stallTimeout
 	consume    func(*http.Response) error
 }
 
 // do sends a request, with retries if needed, and calls r.consume with the response. It returns a Problem if the server
 // answers with an error, and an Unreachable if there is no complete answer.
 func (c *Client) do(ctx context.Context, r *request) error {
+	if !r.repeatable { // it has one chance, so it must not go to a node that hangs or is cut off
+		c.servers.Check(ctx, c.servers.Current())
+	}
 	retries := c.newRetries(ctx)
 	for {
-		r.tries++
-		err := c.sendOnce(ctx, r)
+		server := c.servers.Current()
+		err := c.sendOnce(ctx, server, r)
+		if !neverSent(err) {
+			r.tries++
+		}
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		if !r.repeatable && !neverSent(err) {
 			return err
 		}
-		if !retries.wait(err) {
+		if !retries.wait(server, err) {
 			return err
 		}
 	}
 }
 
-// sendOnce sends a request without retries. It gives up when no data moves for stallTimeout.
-func (c *Client) sendOnce(ctx context.Context, r *request) error {
+// sendOnce sends a request without retries. It gives up when no data moves for too long.
+func (c *Client) sendOnce(ctx context.Context, server string, r *request) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	req, err := c.newHTTPRequest(ctx, r)
+	req, err := c.newHTTPRequest(ctx, server, r)
 	if err != nil {
 		return err
 	}
 
-	watchdog := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	limit := cmp.Or(r.stallAfter, stallTimeout)
+	watchdog := time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w for %s", errStalled, limit)) })
 	defer watchdog.Stop()
 	if req.Body != nil {
-		req.Body = io.NopCloser(&watchedReader{Reader: req.Body, watchdog: watchdog})
+		req.Body = io.NopCloser(&watchedReader{Reader: req.Body, watchdog: watchdog, limit: limit})
 	}
-	resp, err := c.http.Do(req)
+	var resp *http.Response
+	if r.repeatable {
+		resp, err = c.servers.DoWatched(server, req)
+	} else {
+		resp, err = c.http.Do(req)
+	}
 	if err != nil {
-		return c.networkError(ctx, err)
+		return networkError(ctx, server, err)
 	}
 	defer resp.Body.Close()
-	body := &watchedReader{Reader: resp.Body, watchdog: watchdog}
-	body.convertError = func(err error) error { return c.networkError(ctx, err) }
+	if c.learnNodes && c.isOwn(resp.Request.URL) {
+		c.servers.Learn(resp.Header)
+	}
+
+	body := &watchedReader{Reader: resp.Body, watchdog: watchdog, limit: limit}
+	body.convertError = func(err error) error { return networkError(ctx, server, err) }
 	resp.Body = struct {
 		io.Reader
 		io.Closer
@@ -197,10 +250,10 @@ func (c *Client) sendOnce(ctx context.Context, r *request) error {
 	return r.consume(resp)
 }
 
-func (c *Client) newHTTPRequest(ctx context.Context, r *request) (*http.Request, error) {
-	target := r.url
+func (c *Client) newHTTPRequest(ctx context.Context, server string, r *request) (*http.Request, error) {
+	target := c.linkAt(server, r.url)
 	if target == "" {
-		target = c.base + r.path
+		target = server + r.path
 	}
 	if len(r.query) > 0 {
 		target += "?" + r.query.Encode()
@@ -225,10 +278,13 @@ func (c *Client) newHTTPRequest(ctx context.Context, r *request) (*http.Request,
 		req.Header[k] = v
 	}
 	req.Header.Set("User-Agent", c.userAgent)
-	if c.token != "" && c.sameOrigin(req.URL) {
+	if c.learnNodes {
+		req.Header.Set(failover.NodesHeader, "?")
+	}
+	if c.token != "" && c.isOwn(req.URL) {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	if c.user != nil && c.sameOrigin(req.URL) {
+	if c.user != nil && c.isOwn(req.URL) {
 		password, _ := c.user.Password()
 		req.SetBasicAuth(c.user.Username(), password)
 	}
@@ -239,13 +295,14 @@ func (c *Client) newHTTPRequest(ctx context.Context, r *request) (*http.Request,
 type watchedReader struct {
 	io.Reader
 	watchdog     *time.Timer
+	limit        time.Duration
 	convertError func(error) error // may be nil
 }
 
 func (r *watchedReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if n > 0 {
-		r.watchdog.Reset(stallTimeout)
+		r.watchdog.Reset(r.limit)
 	}
 	if err != nil && err != io.EOF && r.convertError != nil {
 		err = r.convertError(err)

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// clusterTimeout is how long a change of the cluster may take. Nodes may first hash their states, or copy files.
+const clusterTimeout = time.Hour
+
 // Cluster is the answer to GET /api/v1/cluster: the coordinators, as one of them sees them. It needs no leader.
 type Cluster struct {
 	ID       string   `json:"id"`
@@ -109,7 +112,12 @@ func (c *Client) InviteNode(ctx context.Context, body InviteNode) (*NodeInvitati
 
 // RemoveNode removes a coordinator, named by its id or address.
 func (c *Client) RemoveNode(ctx context.Context, node string, force bool) error {
-	return c.sendJSON(ctx, http.MethodDelete, "/cluster/nodes/"+url.PathEscape(node), RemoveNode{force}, nil)
+	r, err := c.jsonRequest(http.MethodDelete, "/cluster/nodes/"+url.PathEscape(node), RemoveNode{force}, nil)
+	if err != nil {
+		return err
+	}
+	r.stallAfter = clusterTimeout
+	return c.do(ctx, r)
 }
 
 // Transfer makes another coordinator the leader.
@@ -134,6 +142,6 @@ func postCluster[A any](ctx context.Context, c *Client, action string, body any)
 	if err != nil {
 		return nil, err
 	}
-	r.repeatable = true
+	r.repeatable, r.stallAfter = true, clusterTimeout
 	return answer, c.do(ctx, r)
 }

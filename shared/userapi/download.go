@@ -143,8 +143,8 @@ func (c *Client) fetch(ctx context.Context, f *os.File, d Download) error {
 
 	retries := c.newRetries(ctx)
 	for d.Size < 0 || p.size < d.Size || p.size == 0 {
-		before := p.size
-		err := c.sendOnce(ctx, p.request(d))
+		before, server := p.size, c.servers.Current()
+		err := c.sendOnce(ctx, server, p.request(d))
 		if err == nil {
 			break
 		}
@@ -154,7 +154,7 @@ func (c *Client) fetch(ctx context.Context, f *os.File, d Download) error {
 		if p.size > before {
 			retries = c.newRetries(ctx)
 		}
-		if !retries.wait(err) {
+		if !retries.wait(server, err) {
 			return err
 		}
 	}
@@ -191,7 +191,9 @@ func (p *partFile) Write(b []byte) (int, error) {
 
 // request returns the request for the missing part.
 func (p *partFile) request(d Download) *request {
-	r := &request{method: http.MethodGet, url: d.URL, header: http.Header{"Accept-Encoding": {"identity"}}}
+	r := &request{
+		method: http.MethodGet, url: d.URL, header: http.Header{"Accept-Encoding": {"identity"}}, repeatable: true,
+	}
 	if p.size > 0 {
 		r.header.Set("Range", "bytes="+strconv.FormatInt(p.size, 10)+"-")
 	}

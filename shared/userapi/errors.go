@@ -17,11 +17,12 @@ import (
 	"syscall"
 	"time"
 
+	"consort/shared/failover"
 	"consort/shared/retry"
 )
 
-// errStalled ends a request during which no data moved for stallTimeout.
-var errStalled = fmt.Errorf("no data for %s", stallTimeout)
+// errStalled ends a request during which no data moved for too long.
+var errStalled = errors.New("no data")
 
 // Unreachable is returned if there was no complete response: the server could not be reached, or the connection broke.
 // It is then unknown whether a change took effect.
@@ -47,11 +48,11 @@ func (u *Unreachable) Error() string {
 func (u *Unreachable) Unwrap() error { return u.Err }
 
 // networkError returns an Unreachable for err, or the cause if the caller has ended ctx.
-func (c *Client) networkError(ctx context.Context, err error) error {
+func networkError(ctx context.Context, server string, err error) error {
 	cause := context.Cause(ctx)
 	switch {
 	case errors.Is(cause, errStalled):
-		err = errStalled
+		err = cause
 	case cause != nil:
 		return cause
 	}
@@ -59,7 +60,7 @@ func (c *Client) networkError(ctx context.Context, err error) error {
 	if errors.As(err, &ue) {
 		err = ue.Err
 	}
-	return &Unreachable{Server: c.base, Err: err}
+	return &Unreachable{Server: server, Err: err}
 }
 
 // untrusted reports whether err is a failed TLS check of the server.
@@ -99,6 +100,8 @@ func IsTemporary(err error) bool {
 // retries decides whether a call is repeated after an error.
 type retries struct {
 	ctx      context.Context
+	servers  *failover.Servers
+	changes  int // of the server
 	start    time.Time
 	retryFor time.Duration
 	backoff  retry.Backoff
@@ -106,13 +109,25 @@ type retries struct {
 
 func (c *Client) newRetries(ctx context.Context) *retries {
 	return &retries{
-		ctx: ctx, start: time.Now(), retryFor: c.retryFor,
+		ctx: ctx, servers: c.servers, start: time.Now(), retryFor: c.retryFor,
 		backoff: retry.Backoff{First: 200 * time.Millisecond, Max: 3 * time.Second},
 	}
 }
 
-// wait waits before the next try. It returns false if there should be none.
-func (r *retries) wait(err error) bool {
+// isOfNode reports whether another node may not have this error.
+func isOfNode(err error) bool {
+	_, unreachable := errors.AsType[*Unreachable](err)
+	return unreachable || IsTemporary(err) && !isStatus(err, http.StatusTooManyRequests)
+}
+
+// wait changes the server or waits, after an error of that server. It returns false if there should be no next try.
+func (r *retries) wait(server string, err error) bool {
+	if isOfNode(err) && r.servers.Leave(r.ctx, server) {
+		if r.changes++; r.changes < len(r.servers.All()) {
+			r.start = time.Now() // the server that failed may have used all the time
+			return true
+		}
+	}
 	if !IsTemporary(err) {
 		return false
 	}

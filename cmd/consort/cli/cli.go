@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/url"
 	"os"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/failover"
 	"consort/shared/userapi"
 )
 
@@ -209,12 +209,13 @@ func (a *App) clientFor(cfg userapi.Config) (c *userapi.Client, err error) {
 func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 	version, _, _ := strings.Cut(a.Version, " ")
 	cfg.UserAgent = "consort/" + version
+	cfg.LearnNodes, cfg.NodesFile = true, a.nodesFile(cfg.Server)
 	c, err := userapi.New(cfg)
 	if err != nil {
 		return nil, usageError(nil, "%v", err)
 	}
-	secret, u := cfg.Token+cfg.Password, (*url.URL)(nil)
-	if u, err = url.Parse(c.Server()); secret != "" && err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
+	u, err := url.Parse(c.Server())
+	if cfg.Token+cfg.Password != "" && err == nil && u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) {
 		a.notify("Warning: the token is sent to %s unencrypted. Use https.", u.Host)
 	}
 	return c, nil
@@ -232,11 +233,6 @@ func (a *App) serverURL() (string, error) {
 		return "", err
 	}
 	return cmp.Or(l.Current, DefaultServer), nil
-}
-
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // accessToken returns the token that the flags, the environment or the login at a server give; "" for anonymous calls.

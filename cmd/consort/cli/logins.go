@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,6 +39,15 @@ func (a *App) loginsFile() string {
 		config = filepath.Join(home, ".config")
 	}
 	return filepath.Join(config, "consort", "logins.json")
+}
+
+// nodesFile returns the file with the addresses of a server's other nodes; "" if the user has no home folder.
+func (a *App) nodesFile(server string) string {
+	logins := a.loginsFile()
+	if logins == "" {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(logins), "nodes", url.QueryEscape(withoutSlash(server))+".json")
 }
 
 // readLogins returns the logins; without a file there are none.
