@@ -30,12 +30,7 @@ const (
 	JoinProtocol = "consort-join/1" // a stream whose caller has no certificate yet
 )
 
-const (
-	handshakeTimeout = 10 * time.Second
-	// maxConns is the greatest number of accepted connections at a time, authenticated or not. A cluster needs a few
-	// for each node.
-	maxConns = 512
-)
+const handshakeTimeout = 10 * time.Second
 
 // Config configures a Port.
 type Config struct {
@@ -59,11 +54,11 @@ type Config struct {
 
 // Port has all connections of a node to its peers.
 type Port struct {
-	cfg      Config
-	listener net.Listener
-	addr     address
-	raft     *RaftStream
-	slots    chan struct{} // semaphore: accepted connections
+	cfg       Config
+	listener  net.Listener
+	addr      address
+	raft      *RaftStream
+	strangers strangers
 
 	ctx    context.Context // ends when the port closes
 	cancel context.CancelFunc
@@ -104,7 +99,6 @@ func Listen(cfg Config) (*Port, error) {
 	}
 	p := &Port{
 		cfg: cfg, listener: l, addr: addr,
-		slots:       make(chan struct{}, maxConns),
 		handlers:    make(map[string]Handler),
 		streams:     make(map[string]StreamHandler),
 		locate:      func(string) []string { return nil },
@@ -142,14 +136,8 @@ func (p *Port) Close() error {
 
 func (p *Port) accept() {
 	for {
-		select {
-		case p.slots <- struct{}{}:
-		case <-p.ctx.Done():
-			return
-		}
 		c, err := p.listener.Accept()
 		if err != nil {
-			<-p.slots
 			if p.ctx.Err() != nil {
 				return
 			}
@@ -157,8 +145,9 @@ func (p *Port) accept() {
 			_ = retry.Sleep(p.ctx, 100*time.Millisecond)
 			continue
 		}
+		p.strangers.add(c)
 		p.wg.Go(func() {
-			defer func() { <-p.slots }()
+			defer p.strangers.remove(c)
 			p.serve(c)
 		})
 	}
@@ -168,12 +157,16 @@ func (p *Port) accept() {
 func (p *Port) serve(raw net.Conn) {
 	c, err := p.handshake(p.ctx, tls.Server(raw, &tls.Config{GetConfigForClient: p.serverTLS}))
 	if err != nil {
-		if p.ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
+		closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
+		if p.ctx.Err() == nil && !closed {
 			p.cfg.Logger.Warn("refuse a peer's connection", "from", raw.RemoteAddr().String(), "error", err)
 		}
 		return
 	}
 	defer c.Close()
+	if c.protocol != JoinProtocol {
+		p.strangers.remove(raw)
+	}
 	switch c.protocol {
 	case RaftProtocol:
 		p.raft.passToAccept(c)
