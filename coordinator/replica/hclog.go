@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -42,11 +43,15 @@ func (l *hcLog) Log(level hclog.Level, msg string, args ...any) {
 }
 
 // isExpected reports whether a is an error of normal operation: this process has closed a connection because it stops,
-// or a snapshot was due right after the start.
+// or a snapshot was due right after the start, or too early.
 func isExpected(a any) bool {
 	err, ok := a.(error)
-	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrNothingNewToSnapshot))
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrNothingNewToSnapshot) || isTooEarly(err))
 }
+
+// isTooEarly reports whether a snapshot must wait until a change of members is applied, as on a node that catches up.
+// Raft has no variable for this error.
+func isTooEarly(err error) bool { return strings.Contains(err.Error(), "cannot take snapshot now") }
 
 // toSlog maps Raft's messages about normal operation to debug: the replica logs changes of the leader itself.
 func toSlog(level hclog.Level) slog.Level {

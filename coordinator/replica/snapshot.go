@@ -67,7 +67,9 @@ func (r *Replica) snapshotLoop() {
 		if r.logSize.bytes.Load() < r.cfg.SnapshotBytes { // it became due while the last one was taken
 			continue
 		}
-		if err := r.Snapshot(r.ctx); err != nil && r.ctx.Err() == nil {
+		if err := r.Snapshot(r.ctx); err != nil && isTooEarly(err) {
+			r.addLogBytes(0) // it is still due
+		} else if err != nil && r.ctx.Err() == nil {
 			r.cfg.Logger.Error("take a snapshot; will try again", "error", err)
 			pause.Reset(snapshotRetryPause)
 		}
