@@ -5,7 +5,7 @@
 //   - poll.go: polls, accepts leases, and offers free slots
 //   - batchsystem.go: the supported batch systems, and what they have for jobs
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
-//   - push.go: the SFTP server that outputs are sent to
+//   - push.go: the SFTP servers that outputs are sent to
 //   - sandbox.go: what jobs must not see or change
 //
 // Package attempt runs one attempt, from its lease to its commit. The packages below batch are the adapters to batch

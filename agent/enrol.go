@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -130,7 +131,7 @@ func writeEnrolment(
 		if err != nil {
 			return nil, fmt.Errorf("read the host key of the SFTP server %s: %w", s.Address, err)
 		}
-		enrolled.HostKeys = append(enrolled.HostKeys, ssh.FingerprintSHA256(pinned))
+		enrolled.HostKeys = slices.Compact(append(enrolled.HostKeys, ssh.FingerprintSHA256(pinned)))
 		f.SFTP = append(f.SFTP, sftpTable{Address: s.Address, HostKey: s.HostKey})
 	}
 

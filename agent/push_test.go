@@ -53,11 +53,10 @@ func TestPusherSwitchesServer(t *testing.T) {
 	}
 	strange := siteapi.SFTP{Address: c.SFTP.Address,
 		HostKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(strangeSigner.PublicKey())))}
-	p.switchServer([]siteapi.SFTP{strange})
-	if p.server != gone {
-		t.Fatalf("a server that is not pinned is used: %v", p.server)
+	if got := p.trusted([]siteapi.SFTP{strange}); len(got) != 1 || got[0].Addr != gone.Address {
+		t.Fatalf("a server that is not pinned is used: %v", got)
 	}
-	p.switchServer([]siteapi.SFTP{strange, c.SFTP})
+	p.SetServers(p.trusted([]siteapi.SFTP{strange, c.SFTP}))
 	select {
 	case err := <-done:
 		if err != nil {

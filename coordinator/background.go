@@ -77,6 +77,7 @@ func (s *Server) startBackground(context.Context) error {
 	b := &s.background
 	sftp, err := uploads.NewServer(uploads.ServerConfig{
 		Uploads: s.uploads, Sites: s.sites, HostKey: s.hostKey, Logger: s.cfg.Logger.With("part", "sftp"),
+		Node: s.identity.Node,
 	})
 	if err != nil {
 		return err
@@ -95,6 +96,7 @@ func (s *Server) startBackground(context.Context) error {
 		})
 		b.start("stop", s.watchMembership)
 		b.start("stop", s.watchSpace)
+		b.startLoop(s.attempts.DiscardEnded)
 	}
 
 	b.start("serve HTTP", func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })

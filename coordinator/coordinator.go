@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -285,7 +286,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.attempts = attempts.New(attempts.Config{
 		Log: s.log, State: s.state, Specs: s.jobs, Files: s.allFiles, Uploads: s.uploads, Definitions: s.definitions,
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
-		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"),
+		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
 	})
 	leases.attempts = s.attempts
@@ -322,14 +323,17 @@ func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch ui
 	return l.attempts.UploadLease(ctx, site, job, epoch)
 }
 
+// sftpAddresses returns the SFTP servers of all members, first that of this node. They have the same host key.
 func (s *Server) sftpAddresses() []siteapi.SFTP {
-	address := s.cfg.PublicSFTP
-	if address == "" {
-		address = s.sftp.Addr().String()
+	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.hostKey.PublicKey())))
+	own := cmp.Or(s.cfg.PublicSFTP, s.describeSelf().Sftp, s.sftp.Addr().String())
+	all := []siteapi.SFTP{{Address: own, HostKey: key}}
+	for _, n := range s.nodes.Nodes() {
+		if server := (siteapi.SFTP{Address: n.Sftp, HostKey: key}); n.Sftp != "" && !slices.Contains(all, server) {
+			all = append(all, server)
+		}
 	}
-	return []siteapi.SFTP{
-		{Address: address, HostKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.hostKey.PublicKey())))},
-	}
+	return all
 }
 
 // pagesURL returns the address of the web pages, without a trailing slash.

@@ -39,8 +39,8 @@ func Fetch(ctx context.Context, site agent.Config, ref string) (*definition.Bund
 		return nil, err
 	}
 	c, err := client.New(client.Config{
+		Servers: site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
 		NodesFile: site.NodesFile(),
-		Servers:   site.Servers, Site: site.Site, ClusterID: site.Cluster, Key: key, Version: site.Version, TLS: conf,
 	})
 	if err != nil {
 		return nil, err

@@ -24,6 +24,7 @@ type entryData struct {
 	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
 	ManifestSize  int64           `json:"manifestSize,omitempty"`  // bytes of manifestFile; 0: it was not written yet
+	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
 	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	Failure       *Failure        `json:"failure,omitempty"`

@@ -74,7 +74,15 @@ func (a *Attempt) asLostOutputs(err error) error {
 // sendOutputs sends and seals the files, and adds the transfer to the facts.
 func (a *Attempt) sendOutputs(ctx context.Context, outputs []output) ([]siteapi.ManifestFile, error) {
 	begun := now()
-	files, err := a.pushAndSeal(ctx, outputs)
+	files, err := a.pushAndSeal(ctx, outputs, a.recovered || a.uploadBegun)
+	var pause retry.Backoff
+	for errors.Is(err, staging.ErrMoved) || client.IsAway(err) {
+		a.logger.Warn("sending the outputs to another coordinator", "reason", err)
+		if err := errors.Join(a.setUploadNode(""), pause.Wait(ctx, 0)); err != nil {
+			return nil, err
+		}
+		files, err = a.pushAndSeal(ctx, outputs, false)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +98,21 @@ func (a *Attempt) sendOutputs(ctx context.Context, outputs []output) ([]siteapi.
 	})
 }
 
-// pushAndSeal sends the files until the coordinator has sealed all of them.
-func (a *Attempt) pushAndSeal(ctx context.Context, outputs []output) ([]siteapi.ManifestFile, error) {
+func (a *Attempt) uploadNode() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.data.UploadNode
+}
+
+func (a *Attempt) setUploadNode(node string) error {
+	if node == a.uploadNode() {
+		return nil
+	}
+	return a.save(a.stage(), a.rt.Journal.PutUnsynced, func(d *entryData) { d.UploadNode = node })
+}
+
+// pushAndSeal sends the files until one coordinator has sealed all of them. With resume, it may have some already.
+func (a *Attempt) pushAndSeal(ctx context.Context, outputs []output, resume bool) ([]siteapi.ManifestFile, error) {
 	files := make([]siteapi.ManifestFile, len(outputs))
 	index := map[string]int{}
 	todo := make([]int, len(outputs))
@@ -100,7 +121,7 @@ func (a *Attempt) pushAndSeal(ctx context.Context, outputs []output) ([]siteapi.
 		index[o.path], todo[i] = i, i
 	}
 
-	if a.recovered || a.uploadBegun {
+	if resume {
 		left, sealed, err := a.findUnsent(ctx, files)
 		if err != nil {
 			return nil, err
@@ -168,7 +189,10 @@ func (a *Attempt) findUnsent(ctx context.Context, files []siteapi.ManifestFile) 
 		for i := range some {
 			paths[i] = some[i].Path
 		}
-		there, err := a.rt.Client.Offsets(ctx, a.Ref(), paths)
+		there, err := a.rt.Client.Offsets(ctx, a.Ref(), a.uploadNode(), paths)
+		if err == nil {
+			err = a.setUploadNode(there.Node)
+		}
 		if err != nil {
 			return nil, false, err
 		}
@@ -190,7 +214,7 @@ func (a *Attempt) findUnsent(ctx context.Context, files []siteapi.ManifestFile) 
 func (a *Attempt) isUploaded(ctx context.Context, f *siteapi.ManifestFile, there siteapi.OffsetResponse) (bool, error) {
 	size, hash := there.Offsets[f.Path], there.SHA256[f.Path]
 	if there.Sealed {
-		f.Size, f.SHA256 = size, hash
+		f.Size, f.SHA256, f.Proof = size, hash, there.Proofs[f.Path]
 		return hash != "", nil
 	}
 	if hash == "" || size != f.Size {
@@ -224,7 +248,7 @@ func (dir folder) hash(ctx context.Context, path string) (string, error) {
 
 // pushFiles sends some of the outputs over SFTP.
 func (a *Attempt) pushFiles(ctx context.Context, outputs []output, which []int) ([]staging.ManifestFile, error) {
-	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch}
+	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode()}
 	for _, i := range which {
 		o := outputs[i]
 		up.Files = append(up.Files, staging.File{
@@ -236,8 +260,13 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []output, which []int) 
 	defer stop(nil)
 	up.Accepted = a.uploadStall.reset
 	defer a.watchStall(ctx, stop)()
+	up.Reached = func(node string) {
+		if err := a.setUploadNode(node); err != nil {
+			stop(err)
+		}
+	}
 	up.Offsets = func(ctx context.Context, path string) (int64, string, error) {
-		answer, err := a.rt.Client.Offsets(ctx, a.Ref(), []string{path})
+		answer, err := a.rt.Client.Offsets(ctx, a.Ref(), a.uploadNode(), []string{path})
 		if client.IsFinal(err) {
 			stop(err)
 		}
@@ -259,19 +288,23 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []output, which []int) 
 // checkStale distinguishes a stale attempt from a server that does not have the lease yet. It returns the error of a
 // stale one.
 func (a *Attempt) checkStale(ctx context.Context, err error) error {
-	if _, stale := a.rt.Client.Offsets(ctx, a.Ref(), nil); stale != nil {
+	if _, stale := a.rt.Client.Offsets(ctx, a.Ref(), "", nil); stale != nil {
 		return stale
 	}
 	return err
 }
 
-// seal has all files sealed together. It returns those that must be sent again.
+// seal has all files sealed together, and adds their proofs to the manifest. It returns those that must be sent again.
 func (a *Attempt) seal(ctx context.Context, manifest []siteapi.ManifestFile) ([]siteapi.BadFile, error) {
 	files := make([]siteapi.File, len(manifest))
 	for i, m := range manifest {
 		files[i] = siteapi.File{Path: m.Path, SHA256: m.SHA256, Size: m.Size}
 	}
-	return a.rt.Client.Seal(ctx, a.Ref(), files)
+	answer, err := a.rt.Client.Seal(ctx, a.Ref(), a.uploadNode(), files)
+	for i := range min(len(manifest), len(answer.Proofs)) {
+		manifest[i].Proof = answer.Proofs[i]
+	}
+	return answer.Bad, err
 }
 
 // previousOutputs returns the outputs that were sealed before. If the coordinators do not have them any more, all of

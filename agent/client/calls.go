@@ -60,22 +60,22 @@ func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (si
 	return answer, err
 }
 
-// Offsets returns how much of each file the coordinator has, and its hash.
-func (c *Client) Offsets(ctx context.Context, ref Ref, paths []string) (siteapi.OffsetResponse, error) {
+// Offsets returns how much of each file a node has, and its hash. See also IsAway.
+func (c *Client) Offsets(ctx context.Context, ref Ref, node string, paths []string) (siteapi.OffsetResponse, error) {
 	var answer siteapi.OffsetResponse
-	err := c.post(ctx, ref, "offsets", siteapi.OffsetRequest{Paths: paths}, sealTimeout, &answer)
+	err := c.post(ctx, ref, "offsets", siteapi.OffsetRequest{Node: node, Paths: paths}, sealTimeout, &answer)
 	return answer, err
 }
 
-// Seal has the uploaded files checked, synced and moved into the store. It returns the files that must be sent again.
-func (c *Client) Seal(ctx context.Context, ref Ref, files []siteapi.File) ([]siteapi.BadFile, error) {
+// Seal has the files that were sent to a node checked, synced and moved into the store. See also IsAway.
+func (c *Client) Seal(ctx context.Context, ref Ref, node string, files []siteapi.File) (siteapi.SealResponse, error) {
 	timeout := sealTimeout
 	for _, f := range files {
 		timeout += time.Duration(f.Size/slowestDisk) * time.Second
 	}
 	var answer siteapi.SealResponse
-	err := c.post(ctx, ref, "seal", siteapi.SealRequest{Files: files}, timeout, &answer)
-	return answer.Bad, err
+	err := c.post(ctx, ref, "seal", siteapi.SealRequest{Node: node, Files: files}, timeout, &answer)
+	return answer, err
 }
 
 // Manifest sends one part of the list of outputs.

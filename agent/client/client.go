@@ -36,6 +36,7 @@ const (
 	idleTimeout       = time.Minute      // of a download that sends no data
 	slowestLink       = 16 << 10         // bytes a second that an upload must reach
 	administratorWait = time.Minute      // between tries when an administrator must act first
+	awayTries         = 3                // before an upload is given up; another coordinator may reach its node
 	maxError          = 64 << 10         // bytes of an error's body
 	maxAnswer         = 64 << 20         // bytes of any other JSON body
 )
@@ -165,7 +166,7 @@ func jsonRequest(path string, message any, timeout time.Duration) (*request, err
 // cannot be made, or ctx ends.
 func (c *Client) repeat(ctx context.Context, what string, try func(ctx context.Context) error) error {
 	pause := retry.Backoff{Max: 30 * time.Second} // like the pause between polls, so that results do not wait longer
-	for {
+	for tries := 1; ; tries++ {
 		err := try(ctx)
 		var local *localError
 		switch {
@@ -173,7 +174,7 @@ func (c *Client) repeat(ctx context.Context, what string, try func(ctx context.C
 			return nil
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s: %w", what, ctx.Err())
-		case IsFinal(err), errors.As(err, &local):
+		case IsFinal(err), errors.As(err, &local), IsAway(err) && tries >= awayTries:
 			return fmt.Errorf("%s: %w", what, err)
 		}
 

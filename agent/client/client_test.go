@@ -151,7 +151,7 @@ func TestEndsWithContext(t *testing.T) {
 	c, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) { refuse(w, 503, siteapi.CodeBusy) })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := c.Offsets(ctx, ref, nil); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := c.Offsets(ctx, ref, "", nil); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -36,6 +36,9 @@ func IsStale(err error) bool { return hasCode(err, siteapi.CodeStale) }
 // IsIncomplete reports whether the coordinators do not have all files of the manifest. They must be sent again.
 func IsIncomplete(err error) bool { return hasCode(err, siteapi.CodeIncomplete) }
 
+// IsAway reports whether the coordinator that received the outputs cannot be used. They must be sent to another one.
+func IsAway(err error) bool { return hasCode(err, siteapi.CodeAway) }
+
 // IsNotTrusted reports whether the coordinators do not accept the site's key: it was revoked, is not the enrolled
 // one, or belongs to another cluster; or the site does not exist, or its clock is wrong.
 func IsNotTrusted(err error) bool {

@@ -7,11 +7,14 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
+
+	"consort/shared/siteapi"
 )
 
 const (
@@ -25,6 +28,8 @@ const (
 // session is one SFTP connection with a watchdog.
 type session struct {
 	*sftp.Client
+	addr string
+	node string // id of the coordinator
 	conn ssh.Conn
 	stop context.CancelFunc
 	wg   sync.WaitGroup
@@ -32,19 +37,18 @@ type session struct {
 	small chan struct{} // limits the small files that are sent at the same time, by all pushes
 }
 
-// connect opens a session, which ends with ctx or when it is closed.
-func (u *Uploader) connect(ctx context.Context) (*session, error) {
-	nc, err := u.cfg.Dial(ctx, u.cfg.Addr)
+// connectTo opens a session, which ends with ctx. Closing it calls stop, which must end ctx.
+func (u *Uploader) connectTo(ctx context.Context, stop context.CancelFunc, server Server) (*session, error) {
+	nc, err := u.cfg.Dial(ctx, server.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to the SFTP server: %w", err)
 	}
-	ctx, stop := context.WithCancel(ctx)
-	s := &session{stop: stop, small: make(chan struct{}, u.cfg.InFlight)}
+	s := &session{addr: server.Addr, stop: stop, small: make(chan struct{}, u.cfg.InFlight)}
 	s.wg.Go(func() { // also during the login
 		<-ctx.Done()
 		nc.Close()
 	})
-	if err := s.open(ctx, u, nc); err != nil {
+	if err := s.open(ctx, u, nc, server.HostKey); err != nil {
 		s.close()
 		return nil, err
 	}
@@ -52,15 +56,16 @@ func (u *Uploader) connect(ctx context.Context) (*session, error) {
 	return s, nil
 }
 
-func (s *session) open(ctx context.Context, u *Uploader, nc net.Conn) error {
+func (s *session) open(ctx context.Context, u *Uploader, nc net.Conn, hostKey ssh.PublicKey) error {
 	if err := nc.SetDeadline(time.Now().Add(u.cfg.LoginTimeout)); err != nil {
 		return fmt.Errorf("connect to the SFTP server: %w", err)
 	}
-	conn, chans, reqs, err := ssh.NewClientConn(nc, u.cfg.Addr, u.clientConfig())
+	conn, chans, reqs, err := ssh.NewClientConn(nc, s.addr, u.clientConfig(hostKey))
 	if err != nil {
 		return fmt.Errorf("log in to the SFTP server: %w", err)
 	}
 	s.conn = conn
+	_, s.node, _ = strings.Cut(string(conn.ServerVersion()), siteapi.SSHVersion+" ")
 	client, err := sftp.NewClient(ssh.NewClient(conn, chans, reqs),
 		sftp.UseConcurrentWrites(true), sftp.MaxPacketUnchecked(packet), sftp.MaxConcurrentRequestsPerFile(perFile))
 	if err != nil {
@@ -73,18 +78,18 @@ func (s *session) open(ctx context.Context, u *Uploader, nc net.Conn) error {
 	return ctx.Err()
 }
 
-func (u *Uploader) clientConfig() *ssh.ClientConfig {
+func (u *Uploader) clientConfig(hostKey ssh.PublicKey) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
 		Config: ssh.Config{Ciphers: []string{
 			ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305, ssh.CipherAES128CTR, ssh.CipherAES256CTR,
 		}},
 		User:              u.cfg.Site,
 		Auth:              []ssh.AuthMethod{ssh.PublicKeys(u.cfg.Signer)},
-		HostKeyAlgorithms: []string{u.cfg.HostKey.Type()},
+		HostKeyAlgorithms: []string{hostKey.Type()},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
-			if !bytes.Equal(key.Marshal(), u.cfg.HostKey.Marshal()) {
+			if !bytes.Equal(key.Marshal(), hostKey.Marshal()) {
 				return fmt.Errorf("%w: got %s, pinned is %s",
-					ErrHostKey, ssh.FingerprintSHA256(key), ssh.FingerprintSHA256(u.cfg.HostKey))
+					ErrHostKey, ssh.FingerprintSHA256(key), ssh.FingerprintSHA256(hostKey))
 			}
 			return nil
 		},
@@ -145,7 +150,7 @@ func fromServer(err error) error {
 // isFinal reports whether an error would be the same after reconnecting.
 func isFinal(err error) bool {
 	return errors.Is(err, ErrNoLease) || errors.Is(err, ErrRefused) || errors.Is(err, ErrChanged) ||
-		errors.Is(err, ErrHostKey) || errors.Is(err, errLocal)
+		errors.Is(err, ErrHostKey) || errors.Is(err, errLocal) || errors.Is(err, ErrMoved)
 }
 
 // errLocal means that a file cannot be read from the local disk.

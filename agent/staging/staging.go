@@ -17,6 +17,8 @@ var (
 	// ErrRefused means that the coordinator refused a request, for example because of a limit, a full disk or a seal.
 	// The error has the coordinator's message. Reconnecting does not help, but the caller can try again later.
 	ErrRefused = errors.New("refused by the coordinator")
+	// ErrMoved means that the upload has reached another coordinator than before. That one needs all files.
+	ErrMoved = errors.New("another coordinator receives the outputs now")
 	// ErrHostKey means that the server does not have the host key that was pinned at enrolment. Nothing was sent.
 	ErrHostKey = errors.New("the SFTP server's host key is not the pinned one")
 )

@@ -20,7 +20,7 @@ import (
 
 // Config configures an Uploader. Durations and numbers that are zero have the default value.
 type Config struct {
-	Addr    string        // host:port of the SFTP server; required
+	Addr    string        // host:port of the SFTP server, until SetServers; required
 	Site    string        // this site's name, the user name; required
 	Signer  ssh.Signer    // the site's Ed25519 key; required
 	HostKey ssh.PublicKey // the server's key, pinned at enrolment; required
@@ -45,8 +45,10 @@ type Uploader struct {
 	cfg         Config
 	ownSessions chan struct{} // limits the connections that are not shared
 
-	mu     sync.Mutex
-	shared *sharedSession // nil: none
+	mu        sync.Mutex
+	shared    *sharedSession // nil: none
+	servers   []Server
+	preferred string // address to try first
 }
 
 // NewUploader checks the configuration and returns an uploader. It does not connect yet.
@@ -67,7 +69,9 @@ func NewUploader(cfg Config) (*Uploader, error) {
 	setDefault(&cfg.LoginTimeout, 30*time.Second)
 	setDefault(&cfg.MinBackoff, 200*time.Millisecond)
 	setDefault(&cfg.MaxBackoff, 30*time.Second)
-	return &Uploader{cfg: cfg, ownSessions: make(chan struct{}, maxOwnSessions)}, nil
+	return &Uploader{
+		cfg: cfg, ownSessions: make(chan struct{}, maxOwnSessions), servers: []Server{{cfg.Addr, cfg.HostKey}},
+	}, nil
 }
 
 func setDefault[T comparable](field *T, value T) {
@@ -97,6 +101,10 @@ type Upload struct {
 	Job   string
 	Epoch uint64
 	Files []File
+	// Node is the id of the coordinator that has other files of the attempt. Empty: any coordinator will do.
+	Node string
+	// Reached is called with the id of the coordinator before the first byte is sent, if Node is empty. It may be nil.
+	Reached func(node string)
 	// Offsets returns how many bytes of a file the coordinator has without a gap, and their SHA-256. It is called
 	// only for large files of which the coordinator has a part. Nil: they are sent from the start.
 	Offsets func(ctx context.Context, path string) (offset int64, sha256 string, err error)
@@ -111,8 +119,8 @@ type Upload struct {
 // error it reconnects, until ctx ends, and sends only data that was not acknowledged. Pushing the same files again is
 // safe.
 //
-// It fails with ErrChanged, ErrNoLease, ErrRefused, ErrHostKey or an error of the local disk. When ctx ends, the
-// error also has the last connection error.
+// It fails with ErrChanged, ErrNoLease, ErrRefused, ErrMoved, ErrHostKey or an error of the local disk. When ctx ends,
+// the error also has the last connection error.
 func (u *Uploader) Push(ctx context.Context, up Upload) ([]ManifestFile, error) {
 	p := &push{Upload: up, u: u, done: make([]atomic.Pointer[ManifestFile], len(up.Files))}
 	for wait := u.cfg.MinBackoff; ; wait = min(2*wait, u.cfg.MaxBackoff) {
@@ -208,7 +216,15 @@ func (p *push) sendRest(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { leave(err) }()
+	defer func() {
+		if errors.Is(err, ErrRefused) {
+			p.u.avoid(s.addr)
+		}
+		leave(err)
+	}()
+	if err := p.checkNode(s); err != nil {
+		return err
+	}
 
 	g, gctx := errgroup.WithContext(ctx)
 	closeWith := gctx // the first error stops the other files
@@ -228,6 +244,21 @@ func (p *push) sendRest(ctx context.Context) (err error) {
 		return forEach(gctx, p.u.cfg.LargeFiles, large, func(i int) error { return p.sendLarge(gctx, s, i) })
 	})
 	return g.Wait()
+}
+
+// checkNode makes sure that all files go to one coordinator, which seals them together.
+func (p *push) checkNode(s *session) error {
+	if p.Node == s.node {
+		return nil
+	}
+	if p.Node != "" {
+		return ErrMoved
+	}
+	p.Node = s.node
+	if p.Reached != nil {
+		p.Reached(s.node)
+	}
+	return nil
 }
 
 // forEach calls fn for every index, at most limit at a time, and stops at the first error.

@@ -21,6 +21,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
@@ -57,12 +58,15 @@ type Uploads interface {
 	Sealed(job string, epoch uint64) (bool, error)
 	Seal(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
 	Discard(ctx context.Context, job string, epoch uint64) error
+	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }
 
 // Config is the configuration of a Service.
 type Config struct {
 	Log         command.Log
 	Replica     *replica.Replica // polls and confirmations go to its leader
+	Node        string           // id of this node
+	Port        *peer.Port       // calls about an upload go to the node that has its files
 	State       State
 	Specs       Specs
 	Files       Files
@@ -76,7 +80,7 @@ type Config struct {
 	Now func() time.Time
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
-	// LogKey makes the proofs that an attempt sent a log; 32 bytes, the same on all nodes of a cluster.
+	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
 	LogKey []byte
 
 	SilenceLimits SilenceLimits // for jobs that their site must stop when it has no contact
@@ -89,6 +93,8 @@ type Service struct {
 	cfg     Config
 	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
 	confirm func(context.Context, confirmation) (*siteapi.ConfirmResponse, error)
+	offsets uploadCall[siteapi.OffsetRequest, siteapi.OffsetResponse]
+	seal    uploadCall[siteapi.SealRequest, siteapi.SealResponse]
 
 	mu          sync.Mutex
 	unconfirmed map[siteapi.AttemptRef]*unconfirmed // leases that this leader granted
@@ -106,6 +112,8 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, unconfirmed: map[siteapi.AttemptRef]*unconfirmed{}}
 	s.poll = replica.AtLeader(cfg.Replica, "attempts/poll", s.pollAsLeader)
 	s.confirm = replica.AtLeader(cfg.Replica, "attempts/confirm", s.confirmAsLeader)
+	s.offsets = newUploadCall(&s.cfg, "consort-offsets/1", s.offsetsHere)
+	s.seal = newUploadCall(&s.cfg, "consort-seal/1", s.sealHere)
 	return s
 }
 

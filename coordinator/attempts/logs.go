@@ -62,8 +62,8 @@ func CheckStream(name string) error {
 	return nil
 }
 
-// proof shows that an attempt sent the bytes of a log. A site that only knows the hash of somebody's file cannot make
-// it, and so cannot have the file shown as a log of its own job.
+// proof shows that an attempt sent the bytes of a log or an output. A site that only knows the hash of somebody's file
+// cannot make it, and so cannot have the file shown as one of its own job.
 func (s *Service) proof(a Attempt, name, sha256sum string, size int64) string {
 	h := hmac.New(sha256.New, s.cfg.LogKey)
 	fmt.Fprintf(h, "%s\n%d\n%s\n%s\n%d", a.Job, a.Epoch, name, sha256sum, size) // none of them contains a line break

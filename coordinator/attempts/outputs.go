@@ -2,8 +2,12 @@ package attempts
 
 import (
 	"context"
+	"crypto/hmac"
 	"errors"
 	"fmt"
+	"strconv"
+
+	"golang.org/x/sync/errgroup"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -29,7 +33,11 @@ func (s *Service) Offsets(ctx context.Context, a Attempt, r siteapi.OffsetReques
 	if _, _, err := s.openAttempt(ctx, a); err != nil {
 		return siteapi.OffsetResponse{}, err
 	}
-	answer := siteapi.OffsetResponse{Offsets: map[string]int64{}, SHA256: map[string]string{}}
+	return s.offsets.at(ctx, r.Node, a, r)
+}
+
+func (s *Service) offsetsHere(ctx context.Context, a Attempt, r siteapi.OffsetRequest) (siteapi.OffsetResponse, error) {
+	answer := siteapi.OffsetResponse{Node: s.cfg.Node, Offsets: map[string]int64{}, SHA256: map[string]string{}}
 	var err error
 	if answer.Sealed, err = s.cfg.Uploads.Sealed(a.Job, a.Epoch); err != nil { // first, because it may take a seal back
 		return siteapi.OffsetResponse{}, fmt.Errorf("read the seal: %w", err)
@@ -44,7 +52,23 @@ func (s *Service) Offsets(ctx context.Context, a Attempt, r siteapi.OffsetReques
 		}
 		answer.Offsets[path], answer.SHA256[path] = offset, sum
 	}
-	return answer, nil
+	if answer.Sealed {
+		answer.Proofs, err = s.proveSealed(ctx, a, answer)
+	}
+	return answer, err
+}
+
+// proveSealed does the last steps of a seal, which may have been interrupted.
+func (s *Service) proveSealed(ctx context.Context, a Attempt, there siteapi.OffsetResponse) (map[string]string, error) {
+	proofs := map[string]string{}
+	var files []uploads.ManifestFile
+	for path, sum := range there.SHA256 {
+		if stored, err := s.cfg.Files.Stat(sum); err == nil { // the site may ask for paths that are not in the seal
+			files = append(files, uploads.ManifestFile{Path: path, Size: stored.Size, SHA256: sum})
+			proofs[path] = s.outputProof(a, path, sum, stored.Size)
+		}
+	}
+	return proofs, s.makeSafe(ctx, files)
 }
 
 // Seal makes uploaded files durable, checks them and moves them into the store. The answer names the files that are
@@ -60,14 +84,24 @@ func (s *Service) Seal(ctx context.Context, a Attempt, r siteapi.SealRequest) (s
 	} else if err != nil {
 		return siteapi.SealResponse{}, err
 	}
+	return s.seal.at(ctx, r.Node, a, r)
+}
+
+func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest) (siteapi.SealResponse, error) {
+	proofs := make([]string, len(r.Files))
 	files := make([]uploads.ManifestFile, len(r.Files))
 	for i, f := range r.Files {
 		files[i] = uploads.ManifestFile{Path: f.Path, Size: f.Size, SHA256: f.SHA256}
+		proofs[i] = s.outputProof(a, f.Path, f.SHA256, f.Size)
 	}
 	err := s.cfg.Uploads.Seal(ctx, a.Job, a.Epoch, files)
 	if err == nil {
 		err = s.makeSafe(ctx, files)
 	}
+	if err == nil {
+		return siteapi.SealResponse{Proofs: proofs}, nil
+	}
+
 	var refused *uploads.SealError
 	if !errors.As(err, &refused) {
 		return siteapi.SealResponse{}, err
@@ -94,13 +128,16 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 		return siteapi.Answer{}, err
 	}
 	body := &command.StageManifest{Job: a.Job, Epoch: a.Epoch, Site: a.Site, Part: int32(part.Part)}
+	var checks errgroup.Group
+	checks.SetLimit(32) // each may ask other nodes
 	for _, f := range part.Files {
-		if err := s.checkSealed(ctx, a, f); err != nil {
-			return siteapi.Answer{}, err
-		}
+		checks.Go(func() error { return s.checkSealed(ctx, a, f) })
 		body.Files = append(body.Files, &command.File{
 			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType,
 		})
+	}
+	if err := checks.Wait(); err != nil {
+		return siteapi.Answer{}, err
 	}
 	answer, err := s.propose(ctx, a, body)
 	failpoint.Here("coordinator-between-manifest-parts")
@@ -112,16 +149,25 @@ func (s *Service) checkSealed(ctx context.Context, a Attempt, f siteapi.Manifest
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {
 		return fmt.Errorf("%w: the SHA-256 or the size of file %.256q is malformed", command.ErrInvalid, f.Path)
 	}
-	size, sum, err := s.cfg.Uploads.Offset(ctx, a.Job, a.Epoch, f.Path)
-	if errors.Is(err, uploads.ErrBadPath) {
+	if err := uploads.CheckPath(f.Path); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
-	if err != nil {
-		return fmt.Errorf("look for sealed file %.256q: %w", f.Path, err)
+	if f.Proof == "" { // an older agent
+		size, sum, err := s.cfg.Uploads.Offset(ctx, a.Job, a.Epoch, f.Path)
+		if err != nil {
+			return fmt.Errorf("look for sealed file %.256q: %w", f.Path, err)
+		}
+		f.Proof = s.outputProof(a, f.Path, sum, size)
 	}
+
+	isProven := hmac.Equal([]byte(f.Proof), []byte(s.outputProof(a, f.Path, f.SHA256, f.Size)))
 	stored, err := s.cfg.Files.Stat(f.SHA256)
-	if err != nil || size != f.Size || sum != f.SHA256 || stored.Size != f.Size {
+	if err != nil || !isProven || stored.Size != f.Size {
 		return fmt.Errorf("%w: %.256q is not sealed", command.ErrIncomplete, f.Path)
 	}
 	return nil
+}
+
+func (s *Service) outputProof(a Attempt, path, sha256sum string, size int64) string {
+	return s.proof(a, "output "+strconv.Quote(path), sha256sum, size)
 }

@@ -267,6 +267,9 @@ func (a *Attempt) StageOutputs(outputs ...Output) siteapi.CommitRequest {
 	if len(sealed.Bad) > 0 {
 		a.Site.t.Fatalf("seal: %v", sealed.Bad)
 	}
+	for i, proof := range sealed.Proofs {
+		parts[i/siteapi.MaxManifestPart][i%siteapi.MaxManifestPart].Proof = proof
+	}
 	for i, part := range parts {
 		a.Site.call(a.Path()+"/manifest", siteapi.ManifestPart{Part: i, Files: part}, nil)
 	}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // ErrUnknownKey is returned for a public key that belongs to no site.
@@ -28,6 +30,7 @@ type ServerConfig struct {
 	Sites   Sites        // required
 	HostKey ssh.Signer   // the key that agents pin; required
 	Logger  *slog.Logger // required
+	Node    string       // id of this coordinator, for clients
 
 	MaxConns                     int           // connections of all sites, default 256
 	MaxConnsPerSite              int           // connections of one site, default 8
@@ -93,7 +96,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		}},
 		MaxAuthTries:            6, // a client may offer other keys first
 		PublicKeyAuthAlgorithms: []string{ssh.KeyAlgoED25519},
-		ServerVersion:           "SSH-2.0-Consort",
+		ServerVersion:           strings.TrimSpace(siteapi.SSHVersion + " " + cfg.Node),
 	}
 	s.ssh.AddHostKey(cfg.HostKey)
 	return s, nil

@@ -201,7 +201,7 @@ func (us *Uploads) DiscardExcept(ctx context.Context, keep func(job string, epoc
 		if keep(id.job, id.epoch) {
 			continue
 		}
-		us.log.InfoContext(ctx, "discarding an upload without a lease", "job", id.job, "epoch", id.epoch)
+		us.log.DebugContext(ctx, "discarding an upload without a lease", "job", id.job, "epoch", id.epoch)
 		if err := us.Discard(ctx, id.job, id.epoch); err != nil {
 			return err
 		}

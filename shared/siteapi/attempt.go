@@ -107,28 +107,35 @@ type LiveLogAnswer struct {
 
 // OffsetRequest asks how much of each file the SFTP server has received, to continue interrupted uploads.
 type OffsetRequest struct {
+	Node  string   `json:"node,omitempty"` // as in SealRequest
 	Paths []string `json:"paths"`
 }
 
 // OffsetResponse has, for each file that the server knows, the number of bytes received without a gap and their SHA-256
 // (hex). The agent continues the upload there if its own file begins with the same bytes, and starts again otherwise.
 type OffsetResponse struct {
+	Node    string            `json:"node,omitempty"` // the coordinator that has these files
 	Offsets map[string]int64  `json:"offsets"`
 	SHA256  map[string]string `json:"sha256,omitempty"`
 	// Sealed is set if all files of the attempt have been sealed. Then the server accepts no more uploads, and its
 	// files count, even if those of the site have changed.
-	Sealed bool `json:"sealed,omitempty"`
+	Sealed bool              `json:"sealed,omitempty"`
+	Proofs map[string]string `json:"proofs,omitempty"` // with Sealed: those of SealResponse, by path
 }
 
 // SealRequest lists all uploaded files. The coordinators check them against sizes and hashes, make them durable and
 // move them into the content store, either all or none. It may be repeated.
 type SealRequest struct {
+	// Node is the coordinator that received the files, see SSHVersion. Empty: the one that gets this request.
+	Node  string `json:"node,omitempty"`
 	Files []File `json:"files"`
 }
 
 // SealResponse lists the files that are missing or wrong. The agent uploads these again, then repeats the SealRequest.
 type SealResponse struct {
 	Bad []BadFile `json:"bad,omitempty"`
+	// Proofs show to any coordinator that this attempt has sealed the files. They are in the order of the request.
+	Proofs []string `json:"proofs,omitempty"`
 }
 
 // BadFile is a file that could not be sealed.
@@ -151,6 +158,8 @@ type ManifestFile struct {
 	SHA256      string `json:"sha256"`
 	Size        int64  `json:"size"`
 	ContentType string `json:"contentType,omitempty"`
+	// Proof is that of SealResponse. Without it, only the coordinator that has sealed the file accepts it.
+	Proof string `json:"proof,omitempty"`
 }
 
 // CommitRequest ends an attempt with complete results, which become visible together.

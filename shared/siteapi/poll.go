@@ -120,7 +120,7 @@ type PollResponse struct {
 	// from a backup. The agent reports the end again, with all outputs that it still has.
 	Repeat []AttemptRef `json:"repeat,omitempty"`
 	Watch  []AttemptRef `json:"watch,omitempty"` // somebody reads the logs of these: send them while they grow
-	SFTP   []SFTP       `json:"sftp,omitempty"`  // the current servers
+	SFTP   []SFTP       `json:"sftp,omitempty"`  // the servers of all coordinators, first that of the one that answers
 	Time   time.Time    `json:"time"`
 }
 

@@ -55,6 +55,10 @@ func AttemptPath(job string, epoch uint64) string {
 	return fmt.Sprintf("/sites/v1/attempts/%s/%d", job, epoch)
 }
 
+// SSHVersion begins the first line of an SFTP server. A space and the id of its node follow. So an agent knows which
+// coordinator has its files, also behind a proxy.
+const SSHVersion = "SSH-2.0-Consort"
+
 // Limits of the protocol.
 const (
 	MaxPollWait     = 50 * time.Second // how long a coordinator delays the answer to a poll that brings nothing new
@@ -79,6 +83,7 @@ type Error struct {
 const (
 	CodeStale      = "stale"      // 409: another attempt of the job is current: stop and clean up
 	CodeIncomplete = "incomplete" // 409: files of the manifest are missing: send the outputs again
+	CodeAway       = "away"       // 503: the coordinator that received the outputs is away: send them to another one
 	CodeRevoked    = "revoked"    // 403: the site's key is no longer accepted
 	CodeProtocol   = "protocol"   // 400: the versions of agent and coordinator do not match; Message names the older one
 	CodeBusy       = "busy"       // 503: try again after Retry-After

@@ -12,6 +12,7 @@ import (
 
 	"consort/coordinator/accounts"
 	"consort/coordinator/agentfile"
+	"consort/coordinator/attempts"
 	"consort/coordinator/auth"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
@@ -90,6 +91,7 @@ var rules = []rule{
 	{sites.ErrReplaced, http.StatusConflict, siteapi.CodeStale},
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},
 	{uploads.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
+	{attempts.ErrUploadAway, http.StatusServiceUnavailable, siteapi.CodeAway},
 	{jobs.ErrMissing, http.StatusForbidden, "missing-parameters"},
 	{command.ErrIllegalPhase, http.StatusForbidden, "illegal-phase"},
 	{command.ErrOverLimit, http.StatusForbidden, "over-limit"}, // 429 would make clients repeat the request
