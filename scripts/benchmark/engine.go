@@ -44,7 +44,23 @@ func (m machineOf) Snapshot() (replica.Snapshot, error) { return m.Store.Snapsho
 func (m machineOf) Restore(r io.Reader) error { return m.Store.Restore(r) }
 
 // openEngine opens or creates the data directory of a coordinator that is not running.
-func openEngine(ctx context.Context, dir string) (e *engine, err error) {
+func openEngine(ctx context.Context, dir string) (*engine, error) {
+	id, err := replica.ReadIdentity(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		id, err = replica.Identity{Cluster: pki.NewID(), Node: pki.NewID()}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	ca, err := pki.EnsureAuthority(filepath.Join(dir, "pki"), id.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	return openEngineAs(ctx, dir, id, ca)
+}
+
+// openEngineAs opens a node. Unless it joins a cluster, it leads afterwards.
+func openEngineAs(ctx context.Context, dir string, id replica.Identity, ca *pki.Authority) (e *engine, err error) {
 	coordinator.SetThreads()
 	e = &engine{}
 	defer func() {
@@ -53,17 +69,6 @@ func openEngine(ctx context.Context, dir string) (e *engine, err error) {
 		}
 	}()
 	log := slog.New(slog.DiscardHandler)
-	id, err := replica.ReadIdentity(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		id, err = replica.Identity{Cluster: pki.NewID(), Node: pki.NewID()}, nil
-	}
-	if err != nil {
-		return e, err
-	}
-	ca, err := pki.EnsureAuthority(filepath.Join(dir, "pki"), id.Cluster)
-	if err != nil {
-		return e, err
-	}
 	node, err := ca.EnsureNode(filepath.Join(dir, "pki"), id.Node)
 	if err != nil {
 		return e, err
@@ -75,9 +80,13 @@ func openEngine(ctx context.Context, dir string) (e *engine, err error) {
 	if err != nil {
 		return e, err
 	}
+	var bootstrap []replica.Member
+	if !id.Joined {
+		bootstrap = []replica.Member{{ID: id.Node, Address: e.port.Addr().String()}}
+	}
 	e.replica, err = replica.Open(replica.Config{
 		Dir: filepath.Join(dir, "raft"), Identity: id, Machine: machineOf{e.state}, Peer: e.port,
-		Bootstrap: []replica.Member{{ID: id.Node, Address: e.port.Addr().String()}},
+		Bootstrap: bootstrap,
 		LastTime:  e.state.LastTime, Stamp: command.Stamp, Logger: log, Timeout: time.Minute,
 		LeaderStarted: func(term uint64, now time.Time) []byte {
 			data, _ := command.Encode(&command.Command{TimeUs: now.UnixMicro(), Principal: "leader",
@@ -87,7 +96,7 @@ func openEngine(ctx context.Context, dir string) (e *engine, err error) {
 		EncodeResult: func(r any) ([]byte, error) { return command.EncodeResult(r.(*command.Result)) },
 		DecodeResult: func(data []byte) (any, error) { return command.DecodeResult(data) },
 	})
-	if err != nil {
+	if err != nil || id.Joined {
 		return e, err
 	}
 	return e, e.waitLeader(ctx)

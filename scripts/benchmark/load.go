@@ -78,10 +78,13 @@ func measureLoad(ctx context.Context, clients int, d time.Duration, op func() er
 }
 
 // caller is an HTTP client that uses little CPU, because it runs on the same machine as the server.
-type caller struct{ http *fasthttp.HostClient }
+type caller struct {
+	http  *fasthttp.HostClient
+	token string // empty: anonymous
+}
 
 func newCaller(address string) *caller {
-	return &caller{&fasthttp.HostClient{Addr: address, MaxConns: 4096, ReadTimeout: time.Minute,
+	return &caller{http: &fasthttp.HostClient{Addr: address, MaxConns: 4096, ReadTimeout: time.Minute,
 		NoDefaultUserAgentHeader: true}}
 }
 
@@ -103,6 +106,9 @@ func (c *caller) do(method, url, form string, want int) (location string, size i
 	defer fasthttp.ReleaseResponse(answer)
 	request.Header.SetMethod(method)
 	request.SetRequestURI(url)
+	if c.token != "" {
+		request.Header.Set("Authorization", "Bearer "+c.token)
+	}
 	if form != "" {
 		request.Header.SetContentType("application/x-www-form-urlencoded")
 		request.SetBodyString(form)

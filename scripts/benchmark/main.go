@@ -43,6 +43,8 @@ var sections = []section{
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
+	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
+	{"copies", "upload of outputs with three nodes, compared with one", measureCopies},
 	{"prov", "lineage queries with two million files", measureProvenance},
 	{"idle", "memory of an idle agent, and how fast waiting clients are answered", measureIdle},
 }

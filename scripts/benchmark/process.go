@@ -131,13 +131,22 @@ const operator = "bench"
 // coordinator starts "consort coordinator" with its data in dir. It publishes the examples. more are further lines of
 // its configuration.
 func (b *bench) coordinator(dir, hash string, more ...string) (*server, error) {
+	args, err := configure(dir, hash, more...)
+	if err != nil {
+		return nil, err
+	}
+	return b.serve(dir, args...)
+}
+
+// configure writes the configuration of a coordinator, and returns the arguments that start it.
+func configure(dir, hash string, more ...string) ([]string, error) {
 	file := filepath.Join(dir, "coordinator.toml")
 	text := strings.Join(more, "\n") + fmt.Sprintf("\ndata = 'coordinator'\nhttp = '127.0.0.1:0'\nsftp = '127.0.0.1:0'\n"+
 		"examples = true\nanonymous = true\n[[token]]\nname = 'bench'\nsha256 = '%s'\noperator = true\n", hash)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	return b.serve(dir, "coordinator", "--config", file, "--log-level", "warn")
+	return []string{"coordinator", "--config", file, "--log-level", "warn"}, nil
 }
 
 func (b *bench) serve(dir string, args ...string) (*server, error) {

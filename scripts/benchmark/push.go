@@ -20,7 +20,15 @@ type outputs struct {
 	name   string
 	n      int
 	size   int64
-	target float64 // ratio to OpenSSH
+	target float64 // ratio to reach
+}
+
+// show returns the time for the outputs, with their rate.
+func (o outputs) show(d time.Duration) string {
+	if o.n == 1 {
+		return fmt.Sprintf("%s (%s)", seconds(d), mibs(float64(o.size)/d.Seconds()))
+	}
+	return fmt.Sprintf("%s (%s)", seconds(d), rate(float64(o.n)/d.Seconds()))
 }
 
 // measurePush measures the time from the end of a job's code to COMPLETED. In this time, the agent hashes and uploads
@@ -71,15 +79,9 @@ func compareUploads(ctx context.Context, b *bench, s *server, o outputs) error {
 	}
 
 	took, other, cp := times(ours).quantile(0.5), times(theirs).quantile(0.5), times(copies).quantile(0.5)
-	show := func(d time.Duration) string {
-		if o.n == 1 {
-			return fmt.Sprintf("%s (%s)", seconds(d), mibs(float64(o.size)/d.Seconds()))
-		}
-		return fmt.Sprintf("%s (%s)", seconds(d), rate(float64(o.n)/d.Seconds()))
-	}
-	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside sftp + sha256sum", show(took), show(other),
+	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside sftp + sha256sum", o.show(took), o.show(other),
 		other.Seconds()/took.Seconds(), o.target)
-	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside cp + fsync", show(took), show(cp),
+	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside cp + fsync", o.show(took), o.show(cp),
 		cp.Seconds()/took.Seconds(), 0)
 	return nil
 }
@@ -88,22 +90,28 @@ func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds())
 
 // pushJob runs a job with the outputs. It returns the time from the end of the code to the end of the job.
 func pushJob(ctx context.Context, s *server, o outputs) (time.Duration, error) {
-	job, err := s.submit(ctx, "many", false, fmt.Sprintf("n=%d", o.n), fmt.Sprintf("size=%d", o.size))
+	job, ended, completed, err := runWithOutputs(ctx, s, o)
 	if err != nil {
 		return 0, err
 	}
-	if err := s.waitCompleted(ctx, job); err != nil {
-		return 0, err
+	return completed.Sub(ended), s.client.Delete(ctx, job)
+}
+
+// runWithOutputs runs a job, and returns when its code ended and when it was completed.
+func runWithOutputs(ctx context.Context, s *server, o outputs) (job userapi.Ref, ended, done time.Time, err error) {
+	job, err = s.submit(ctx, "many", false, fmt.Sprintf("n=%d", o.n), fmt.Sprintf("size=%d", o.size))
+	if err == nil {
+		err = s.waitCompleted(ctx, job)
+	}
+	if err != nil {
+		return job, ended, done, err
 	}
 	doc, err := s.client.UWSJob(ctx, job, uws.Wait{})
 	if err != nil {
-		return 0, err
+		return job, ended, done, err
 	}
-	ended, err := siteEnd(ctx, s, job)
-	if err != nil {
-		return 0, err
-	}
-	return doc.EndTime.Sub(ended), s.client.Delete(ctx, job)
+	ended, err = siteEnd(ctx, s, job)
+	return job, ended, doc.EndTime, err
 }
 
 // siteEnd returns the time at which the code of a job's first attempt ended, from its provenance.

@@ -44,15 +44,11 @@ var loads = []struct {
 // measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine
 // changes. Each turn begins when the background work of the one before it is done.
 func measureInTurns(
-	ctx context.Context, clients int, d time.Duration, s *server, ceilingOp, op func() error,
+	ctx context.Context, clients int, d time.Duration, nodes cluster, ceilingOp, op func() error,
 ) (ceiling, got loadResult, err error) {
 	const turns = 4
-	usedCPU := func() time.Duration {
-		server, _ := s.cpu()
-		return ownCPU() + server
-	}
 	measure := func(sum *loadResult, op func() error) error {
-		if err := waitUntilIdle(ctx, usedCPU); err != nil {
+		if err := waitUntilIdle(ctx, nodes.cpu); err != nil {
 			return err
 		}
 		turn, err := measureLoad(ctx, clients, d/2, op)
@@ -74,24 +70,30 @@ func measureCreates(ctx context.Context, b *bench, s *server, d time.Duration) e
 	if err != nil {
 		return err
 	}
+	return errors.Join(compareCreates(ctx, b, "create, ", cluster{s}, e, d), e.close())
+}
+
+// compareCreates creates jobs at the first node and in an engine.
+func compareCreates(ctx context.Context, b *bench, figure string, nodes cluster, e *engine, d time.Duration) error {
 	digest := strings.Repeat("ab", 32)
-	err = e.publish(ctx, "probe", "1.0.0", digest)
-	url, c := s.url()+"/rest/probe", newCaller(s.address)
+	err := e.publish(ctx, "probe", "1.0.0", digest)
+	url, c := nodes[0].url()+"/rest/probe", newCaller(nodes[0].address)
+	c.token = nodes[0].token
 
 	for _, load := range loads {
 		if err != nil {
 			break
 		}
 		var ceiling, got loadResult
-		ceiling, got, err = measureInTurns(ctx, load.clients, d, s,
+		ceiling, got, err = measureInTurns(ctx, load.clients, d, nodes,
 			func() error { return e.propose(ctx, createProbe("1.0.0", digest)) },
 			func() error { _, err := c.post(url, "text=hello"); return err })
 		if err == nil {
-			b.table.addWithCeiling("create, "+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
+			b.table.addWithCeiling(figure+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
 				load.create)
 		}
 	}
-	return errors.Join(err, e.close())
+	return err
 }
 
 func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) error {
@@ -112,7 +114,7 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 
 	fast, plainJob := newCaller(plain.address), plain.url()+"/rest/probe/job"
 	for _, load := range loads {
-		ceiling, got, err := measureInTurns(ctx, load.clients, d, s,
+		ceiling, got, err := measureInTurns(ctx, load.clients, d, cluster{s},
 			func() error { _, err := fast.get(plainJob); return err },
 			func() error { _, err := c.get(job); return err })
 		if err != nil {

@@ -75,7 +75,9 @@ func (b *bench) startSlurmSite() (*slurmSite, error) {
 	if s.server, err = b.coordinator(dir, auth.HashToken(operator), "definitions = ['"+codes+"']"); err != nil {
 		return nil, err
 	}
-	return s, s.startAgent(b)
+	room := agent.Batch{System: "slurm", Slots: 2 * waitingJobs, Cores: 2 * waitingJobs, MemoryBytes: 1 << 40}
+	s.agent, err = b.startAgent(context.Background(), s.server, "stamp", room)
+	return s, err
 }
 
 // countQueries puts scripts before squeue and sacct in PATH that leave a line for each call.
@@ -91,24 +93,22 @@ func (s *slurmSite) countQueries() error {
 		os.Setenv("SLURM_CONF", filepath.Join(s.state, "etc", "slurm.conf")))
 }
 
-func (s *slurmSite) startAgent(b *bench) error {
-	invitation, err := s.client.AddSite(context.Background(), userapi.AddSite{Name: "bench"})
+// startAgent enrols a site that allows one definition, and starts its agent.
+func (b *bench) startAgent(ctx context.Context, s *server, definition string, room agent.Batch) (*process, error) {
+	invitation, err := s.client.AddSite(ctx, userapi.AddSite{Name: "bench"})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	site := filepath.Join(s.dir, "site")
-	room := agent.Batch{System: "slurm", Slots: 2 * waitingJobs, Cores: 2 * waitingJobs, MemoryBytes: 1 << 40}
-	done, err := agent.Enrol(context.Background(),
-		agent.EnrolConfig{Server: s.url(), Token: invitation.Token, Dir: site, Batch: room})
+	done, err := agent.Enrol(ctx, agent.EnrolConfig{Server: s.url(), Token: invitation.Token, Dir: site, Batch: room})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	policy := "format = 1\n[[allow]]\ndefinition = 'stamp'\nversion = ['*']\n"
+	policy := "format = 1\n[[allow]]\ndefinition = '" + definition + "'\nversion = ['*']\n"
 	if err := os.WriteFile(done.PolicyFile, []byte(policy), 0o600); err != nil {
-		return err
+		return nil, err
 	}
-	s.agent, err = b.start(site, nil, "consort-agent", "run", "--config", done.ConfigFile)
-	return err
+	return b.start(site, nil, "consort-agent", "run", "--config", done.ConfigFile)
 }
 
 // measureStarts runs jobs with sbatch and with Consort in turns. Slurm takes up to a second to start a job, probably
