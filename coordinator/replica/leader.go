@@ -73,10 +73,10 @@ func (r *Replica) watchLeader() {
 	r.raft.RegisterObserver(observer)
 	defer r.raft.DeregisterObserver(observer)
 	for {
+		r.knownLeader.get(r)
+		r.leaderChanged.send() // also at first: Raft may have found the leader before it had the observer
 		select {
 		case <-changes:
-			r.knownLeader.get(r)
-			r.leaderChanged.send()
 		case <-r.ctx.Done():
 			return
 		}

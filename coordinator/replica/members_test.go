@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // TestCrashDuringInstallation: a follower has stored the leader's snapshot, and still has its old log.
@@ -45,5 +46,19 @@ func TestDecisionsEndWithTheTerm(t *testing.T) {
 	}
 	if err := old.WaitRead(term.bind(t.Context())); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("a read of the former term: %v", err)
+	}
+}
+
+// TestLateObserver: callers may wait already, and Raft may know the leader, before watchLeader runs.
+func TestLateObserver(t *testing.T) {
+	nodes := cluster(t, 3)
+	r := others(nodes, startAll(t, nodes))[0].replica
+	eventually(t, "it knows the leader", func() bool { return r.WaitRead(t.Context()) == nil })
+	changed := r.leaderChanged.wait()
+	r.spawn(r.watchLeader)
+	select {
+	case <-changed:
+	case <-time.After(time.Minute):
+		t.Error("the caller still waits")
 	}
 }
