@@ -1,10 +1,19 @@
 package replica
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // minSecondGroup is how many commands must wait before a second group is sent, which is then written to the log while
 // the first one is applied. For fewer commands, its syncs cost more than that gains.
 const minSecondGroup = 32
+
+// After a group of at least largeGroup commands, the next one is gathered for at most maxGathering.
+const (
+	largeGroup   = 8
+	maxGathering = 20 * time.Millisecond
+)
 
 // groupCommit sends commands to Raft in groups, so that many commands share one sync of the state.
 //
@@ -18,13 +27,19 @@ type groupCommit struct {
 	mu      sync.Mutex
 	active  int // goroutines that send groups
 	waiting []*proposal
+
+	expected int           // commands for which gather waits; 0: it does not wait
+	gathered chan struct{} // closed when they have arrived
 }
 
 func (g *groupCommit) add(p *proposal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.waiting = append(g.waiting, p)
-	if g.maySend(g.active) {
+	if len(g.waiting) == g.expected {
+		close(g.gathered)
+	}
+	if g.expected == 0 && g.maySend(g.active) {
 		g.active++
 		go g.sendWaiting()
 	}
@@ -32,8 +47,33 @@ func (g *groupCommit) add(p *proposal) {
 
 func (g *groupCommit) sendWaiting() {
 	for group := g.next(); group != nil; group = g.next() {
+		begun := time.Now()
 		g.send(group)
+		if len(group) >= largeGroup {
+			g.gather(min(len(group), minSecondGroup), min(time.Since(begun)/2, maxGathering))
+		}
 	}
+}
+
+// gather waits for n commands, unless another group is active. The clients of a large group return one after the other.
+// The first one would get a group of its own, and all others would wait for its syncs.
+func (g *groupCommit) gather(n int, limit time.Duration) {
+	g.mu.Lock()
+	if g.active > 1 || len(g.waiting) >= n {
+		g.mu.Unlock()
+		return
+	}
+	gathered := make(chan struct{})
+	g.expected, g.gathered = n, gathered
+	g.mu.Unlock()
+
+	select {
+	case <-gathered:
+	case <-time.After(limit):
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.expected = 0
 }
 
 // next takes the waiting commands. If it returns none, the calling goroutine must end.

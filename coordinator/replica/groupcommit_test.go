@@ -28,6 +28,26 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
+// TestGathering: ten clients return one after the other, and later only one.
+func TestGathering(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sizes, finish := make(chan int, 100), make(chan struct{})
+		g := groupCommit{send: func(group []*proposal) { sizes <- len(group); <-finish }}
+		for _, clients := range []int{11, 0, 10, 1} {
+			for range clients {
+				time.Sleep(time.Millisecond)
+				g.add(new(proposal))
+			}
+			time.Sleep(time.Second)
+			finish <- struct{}{}
+		}
+		close(finish)
+		if got := []int{<-sizes, <-sizes, <-sizes, <-sizes}; !slices.Equal(got, []int{1, 10, 10, 1}) {
+			t.Errorf("groups of %v commands", got)
+		}
+	})
+}
+
 // TestImpatientCallers lets callers give up at any moment. Only ErrUnknown leaves open whether a command is applied.
 func TestImpatientCallers(t *testing.T) {
 	n := cluster(t, 1)[0]
