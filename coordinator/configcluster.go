@@ -15,7 +15,7 @@ type ClusterConfig struct {
 	Peer      string   `toml:"peer"`      // address to listen on, for other nodes
 	Advertise string   `toml:"advertise"` // address at which they reach it; default: Peer
 	Nodes     []string `toml:"nodes"`     // addresses to try, in addition to those that the node remembers
-	URL       string   `toml:"url"`       // of this node alone, for clients; default: PublicURL, or from HTTP and Advertise
+	URL       string   `toml:"url"`       // of this node alone, for clients; default: from HTTP and Advertise
 
 	// Package replica has the defaults of these.
 	ElectionTimeout config.Duration `toml:"election_timeout"`

@@ -91,8 +91,7 @@ func (s *Server) describeSelf() *command.Node {
 	n := &command.Node{Id: s.identity.Node, Version: s.cfg.Version, Level: command.KnownLevel}
 	if s.cfg.Cluster.Peer != "" {
 		n.Peer = s.peerAddress()
-		n.Url = cmp.Or(s.cfg.Cluster.URL, s.cfg.PublicURL, s.urlOf(s.reachable(s.cfg.HTTP, s.http)))
-		n.Url = strings.TrimRight(n.Url, "/")
+		n.Url = cmp.Or(strings.TrimSuffix(s.cfg.Cluster.URL, "/"), s.urlOf(s.reachable(s.cfg.HTTP, s.http)))
 		n.Sftp = cmp.Or(s.cfg.PublicSFTP, s.reachable(s.cfg.SFTP, s.sftp))
 	}
 	return n

@@ -89,7 +89,7 @@ type federation struct {
 
 func newFederation(t *testing.T, publicURL string) *federation {
 	f := &federation{t: t}
-	public := func(c *coordinator.Config) { c.PublicURL = publicURL }
+	public := func(c *coordinator.Config) { c.PublicURL, c.Cluster.URL = publicURL, publicURL }
 	f.nodes[0].Node = coordtest.New(t, coordtest.WithPeers, public, f.nodes[0].configure)
 	for i := 1; i < len(f.nodes); i++ {
 		f.nodes[i].Node = f.nodes[0].AddNode(public, f.nodes[i].configure)
@@ -156,7 +156,8 @@ func (f *federation) startAgent() (stop func()) {
 
 func (f *federation) submit() userapi.Ref {
 	job, err := f.user.Submit(f.t.Context(), userapi.Submission{
-		Definition: "many", Fields: []userapi.Field{{Name: "n", Value: "1"}, {Name: "size", Value: strconv.Itoa(outputSize)}},
+		Definition: "many",
+		Fields:     []userapi.Field{{Name: "n", Value: "1"}, {Name: "size", Value: strconv.Itoa(outputSize)}},
 	})
 	f.check(err)
 	return userapi.Ref{Definition: "many", ID: job.ID}
@@ -218,7 +219,7 @@ func TestFullNodeTakesNoUploads(t *testing.T) {
 	}
 }
 
-// TestUploadBehindProxy: the calls about an upload never reach its node directly, and that node dies before one of them.
+// TestUploadBehindProxy: the calls about an upload never reach its node directly. It dies before one of them.
 func TestUploadBehindProxy(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"seal", "manifest"} {
@@ -299,6 +300,21 @@ func TestCallsOfUploadAtOtherNodes(t *testing.T) {
 		time.Sleep(time.Minute)
 		if left, err := os.ReadDir(filepath.Join(c.Config.Dir, "content", "incoming")); err != nil || len(left) > 0 {
 			t.Errorf("uploads after the commit: %v, %v", left, err)
+		}
+	})
+}
+
+func TestNodeDiesBetweenLogAndCommit(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
+		site := c.AddSite("brest")
+		job := a.Create("trial", "PHASE", "RUN")
+		attempt := site.TakeLease()
+		log := attempt.StoreLog("stdout", "last words")
+		stop(t, c)
+		site.UseNode(b)
+		attempt.Commit(siteapi.Facts{Logs: []siteapi.Log{log}}, coordtest.MainOutput("42"))
+		if got := a.Get(job + "/stdout"); got.Text() != "last words" {
+			t.Errorf("%d %s", got.Status, got.Text())
 		}
 	})
 }

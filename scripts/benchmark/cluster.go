@@ -128,7 +128,7 @@ func (c cluster) measureCreates(ctx context.Context, b *bench, d time.Duration) 
 	return nil
 }
 
-// openEngines opens a cluster of n engines, of which the first one leads. After an error it returns those that are open.
+// openEngines opens a cluster of n engines. The first one leads. After an error it returns those that are open.
 func (b *bench) openEngines(ctx context.Context, n int) (engines []*engine, err error) {
 	dir, err := b.scratch("engines")
 	if err != nil {
