@@ -39,6 +39,9 @@ func (s *Server) openIdentity(ctx context.Context) (err error) {
 	if s.claim, err = replica.LockDir(s.cfg.Dir, s.identity); err != nil {
 		return err
 	}
+	if err := checkFinished(s.cfg.Dir, s.identity); err != nil {
+		return err
+	}
 	if _, err := os.Lstat(s.dir(removedFile)); err == nil {
 		return cluster.ErrRemoved
 	}

@@ -31,6 +31,7 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/cluster/invitations"}:       {"{}"},
 	{"POST", "/api/v1/cluster/transfer"}:          {"{}"},
 	{"POST", "/api/v1/cluster/upgrade"}:           {"{}"},
+	{"POST", "/api/v1/cluster/backup"}:            {"{}"},
 	{"POST", "/api/v1/cluster/verify"}:            {"{}"},
 	{"DELETE", "/api/v1/cluster/nodes/:node"}:     {""},
 	{"POST", "/api/v1/sites"}:                     {`{"name":"rome"}`},

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"fmt"
+	"io"
 	"time"
 
 	"consort/coordinator/agentfile"
@@ -16,6 +17,7 @@ import (
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/auth"
+	"consort/coordinator/backup"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
 )
@@ -42,7 +44,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 		}),
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
-			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes,
+			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program,
 		}),
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
@@ -50,6 +52,14 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 			Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions, Program: program,
 		}),
 	}
+}
+
+func (s *Server) backups(guard *auth.Guard) *backup.Service {
+	return backup.New(backup.Config{
+		Cluster: s.identity.Cluster, Version: s.cfg.Version, KeyDir: s.dir("pki"), State: s.state,
+		Open:  func(sum string) (io.ReadCloser, error) { return s.allFiles.Open(sum) },
+		Guard: guard, Hub: s.hub, WallClock: s.cfg.WallClock, Logger: s.cfg.Logger.With("part", "backup"),
+	})
 }
 
 // pages returns the routes for browsers.

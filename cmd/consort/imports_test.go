@@ -74,7 +74,7 @@ var layers = [][]string{
 	{"coordinator/attempts"},
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
-		"coordinator/notify", "coordinator/cluster"},
+		"coordinator/notify", "coordinator/cluster", "coordinator/backup"},
 	{"coordinator/uploads", "coordinator/auth", "coordinator/openid"},
 	{"coordinator/filestore/local", "coordinator/filestore/s3"},
 	{"coordinator/filestore"},

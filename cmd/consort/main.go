@@ -1,5 +1,5 @@
 // Command consort runs astronomy codes on the clusters of several observatories. It contains the commands for users
-// (package cli) and those for operators: "consort dev", "consort coordinator" and "consort state".
+// (package cli) and those that work in a data folder, such as "consort dev" and "consort coordinator".
 package main
 
 import (
@@ -22,5 +22,7 @@ func run(args []string) int {
 		cmd.GroupID = cli.GroupServe
 		root.AddCommand(cmd)
 	}
+	cluster, _, _ := root.Find([]string{"cluster"})
+	cluster.AddCommand(newRestoreCommand(), newRecoverCommand())
 	return app.Run(ctx, root, args)
 }

@@ -62,6 +62,7 @@ func TestOnlyForOperators(t *testing.T) {
 	n := coordtest.New(t, coordtest.WithPeers)
 	for path, method := range map[string]string{
 		"": "GET", "/invitations": "POST", "/transfer": "POST", "/upgrade": "POST", "/verify": "POST", "/nodes/x": "DELETE",
+		"/backup": "POST",
 	} {
 		for token, want := range map[string]int{coordtest.Alice: http.StatusForbidden, "": http.StatusUnauthorized} {
 			if a := n.Do(coordtest.Request{Method: method, Path: "/api/v1/cluster" + path, Token: token}); a.Status != want {

@@ -19,9 +19,11 @@ var sharedFiles = []string{"ssh_host_ed25519_key", "cluster.key", "ca.key", "ca.
 type Keys map[string][]byte
 
 // ReadKeys reads the keys in dir, for a node that joins.
-func ReadKeys(dir string) (Keys, error) {
+func ReadKeys(dir string) (Keys, error) { return readKeys(dir, sharedFiles) }
+
+func readKeys(dir string, names []string) (Keys, error) {
 	keys := Keys{}
-	for _, name := range sharedFiles {
+	for _, name := range names {
 		data, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			return nil, fmt.Errorf("read the keys of the cluster: %w", err)
@@ -32,12 +34,14 @@ func ReadKeys(dir string) (Keys, error) {
 }
 
 // Save creates dir with the keys. After a crash, dir has all of them or does not exist.
-func (k Keys) Save(dir string) error {
+func (k Keys) Save(dir string) error { return k.save(dir, sharedFiles) }
+
+func (k Keys) save(dir string, names []string) error {
 	draft := dir + ".new"
 	if err := os.MkdirAll(draft, 0o700); err != nil {
 		return fmt.Errorf("make directory of keys: %w", err)
 	}
-	for _, name := range sharedFiles {
+	for _, name := range names {
 		if err := atomicfile.Write(filepath.Join(draft, name), k[name], 0o600); err != nil {
 			return err
 		}

@@ -37,6 +37,8 @@ type Identity struct {
 	Cluster string `json:"cluster"`
 	Node    string `json:"node"`
 	Joined  bool   `json:"joined,omitempty"` // the node joined an existing cluster, so it must never begin a new log
+	// Unfinished names a change of the whole folder that has begun. No node may start until it is complete.
+	Unfinished string `json:"unfinished,omitempty"`
 }
 
 // format is the content of a FORMAT file.
@@ -82,6 +84,11 @@ func (c *DirLock) Abandon() error {
 		return nil
 	}
 	return os.Remove(filepath.Join(filepath.Dir(c.lock.Name()), "FORMAT"))
+}
+
+// SetIdentity replaces the identity, atomically.
+func (c *DirLock) SetIdentity(id Identity) error {
+	return writeFormat(filepath.Join(filepath.Dir(c.lock.Name()), "FORMAT"), id)
 }
 
 // Release unlocks the directory. It may be called again.
@@ -159,7 +166,7 @@ func writeFormat(path string, id Identity) error {
 	if err != nil {
 		return fmt.Errorf("encode format of data folder: %w", err)
 	}
-	return atomicfile.Create(path, append(data, '\n'), 0o600)
+	return atomicfile.Write(path, append(data, '\n'), 0o600)
 }
 
 func parseFormat(data []byte) (format, error) {

@@ -22,6 +22,18 @@ type history struct {
 	snapshot    raft.SnapshotMeta // its index is 0 if there is none
 }
 
+// checkedHistory returns the history if it matches the state.
+func (r *Replica) checkedHistory() (history, error) {
+	h, err := r.readHistory()
+	if err != nil {
+		return h, err
+	}
+	if err := r.finishInstallation(&h); err != nil {
+		return h, err
+	}
+	return h, r.checkHistory(h)
+}
+
 func (r *Replica) readHistory() (h history, err error) {
 	snapshots, err := r.snapshots.List()
 	if err != nil {
@@ -139,8 +151,13 @@ func (r *Replica) catchUpWithReference(h history) error {
 	if !isReference(&h.snapshot) {
 		return nil
 	}
+	return r.applyLog(r.applied.load()+1, h.snapshot.Index)
+}
+
+// applyLog applies entries of the log, while Raft does not run.
+func (r *Replica) applyLog(first, last uint64) error {
 	var batch []*raft.Log
-	for index := r.applied.load() + 1; index <= h.snapshot.Index && r.Err() == nil; index++ {
+	for index := first; index <= last && r.Err() == nil; index++ {
 		entry, err := r.readEntry(index)
 		if err != nil {
 			return err
@@ -148,7 +165,7 @@ func (r *Replica) catchUpWithReference(h history) error {
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
 			batch = append(batch, entry)
 		}
-		if len(batch) == maxBatch || index == h.snapshot.Index {
+		if len(batch) == maxBatch || index == last {
 			r.fsm.ApplyBatch(batch)
 			batch = nil
 		}

@@ -21,6 +21,8 @@ const (
 	entriesCached = 1024
 	// maxBatch is how many entries are sent, or applied, together.
 	maxBatch = 256
+	// defaultSegmentBytes is the size of the files of the log.
+	defaultSegmentBytes = 16 << 20
 	// restoreAdvice is what the operator should do when data was lost.
 	restoreAdvice = "restore the whole data folder from one backup, or replace the node if the cluster has others"
 )
@@ -58,10 +60,19 @@ func Open(cfg Config) (*Replica, error) {
 }
 
 func (r *Replica) openParts() (err error) {
-	if r.dirLock, err = LockDir(r.cfg.Dir, r.cfg.Identity); err != nil {
+	if err := r.openStorage(); err != nil {
 		return err
 	}
 	if r.metrics, err = newMetrics(r); err != nil {
+		return err
+	}
+	r.transport = newTransport(r)
+	return r.startRaft()
+}
+
+// openStorage locks the directory, opens log and snapshots, and connects the state.
+func (r *Replica) openStorage() (err error) {
+	if r.dirLock, err = LockDir(r.cfg.Dir, r.cfg.Identity); err != nil {
 		return err
 	}
 	if err := r.openLog(); err != nil {
@@ -70,8 +81,7 @@ func (r *Replica) openParts() (err error) {
 	applied := lastInState(r.cfg.Machine)
 	r.applied.advance(applied)
 	r.fsm = &fsm{replica: r, machine: r.cfg.Machine, applied: applied}
-	r.transport = newTransport(r)
-	return r.startRaft()
+	return nil
 }
 
 // openLog opens the Raft log and the snapshots.
@@ -93,14 +103,8 @@ func (r *Replica) openLog() (err error) {
 }
 
 func (r *Replica) startRaft() error {
-	h, err := r.readHistory()
+	h, err := r.checkedHistory()
 	if err != nil {
-		return err
-	}
-	if err := r.finishInstallation(&h); err != nil {
-		return err
-	}
-	if err := r.checkHistory(h); err != nil {
 		return err
 	}
 	if err := r.catchUpWithReference(h); err != nil {

@@ -137,7 +137,7 @@ func (c *Config) setDefaults() error {
 	setDefault(&c.ElectionTimeout, time.Second)
 	setDefault(&c.SnapshotBytes, 4<<20)
 	setDefault(&c.TrailingLogs, 200_000)
-	setDefault(&c.segmentBytes, 16<<20)
+	setDefault(&c.segmentBytes, defaultSegmentBytes)
 	return nil
 }
 

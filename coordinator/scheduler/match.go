@@ -16,6 +16,8 @@ const (
 	// reportTime is how long a node that may have been restored from a backup waits for the sites before it grants
 	// anything: jobs that are queued in its state may be running there. It is longer than agents pause between two tries.
 	reportTime = 40 * time.Second
+	// restoredReportTime is the same after "consort cluster restore" or "recover". Sites may have to find another host.
+	restoredReportTime = 5 * time.Minute
 
 	reviewTime  = time.Minute     // between two reviews
 	reviewPause = time.Second     // the same, after a change
@@ -306,11 +308,22 @@ func (s *Scheduler) endGrant(ids []string) {
 	}
 }
 
+// timeForReports returns how long a new leader waits for the reports of the sites, at most.
+func (s *Scheduler) timeForReports() (wait time.Duration) {
+	if s.maybeRestored {
+		wait = reportTime
+	}
+	if nodes, err := s.cfg.State.Nodes(); err == nil && nodes.Restored {
+		wait = max(wait, restoredReportTime-s.cfg.Now().Sub(time.UnixMicro(nodes.ResumedUs)))
+	}
+	return wait
+}
+
 // awaitReports returns for how long no job may be granted, because the sites have not yet reported to a node that may
 // have been restored from a backup.
 func (s *Scheduler) awaitReports() time.Duration {
-	left := reportTime - time.Since(s.began)
-	if !s.maybeRestored || left <= 0 {
+	left := s.reportsWithin - time.Since(s.began)
+	if left <= 0 {
 		return 0
 	}
 	var all []*state.Site
@@ -326,6 +339,6 @@ func (s *Scheduler) awaitReports() time.Duration {
 			return left
 		}
 	}
-	s.maybeRestored = false
+	s.maybeRestored, s.reportsWithin = false, 0
 	return 0
 }

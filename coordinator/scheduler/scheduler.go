@@ -21,6 +21,7 @@ import (
 
 // State is the replicated state.
 type State interface {
+	Nodes() (*state.Nodes, error)
 	View(func(*state.View) error) error
 	Active(id string) *state.ActiveJob
 	Queued(afterUs int64, limit int) []*state.ActiveJob
@@ -77,8 +78,9 @@ type Scheduler struct {
 	unreviewed    bool
 	rebuilt       time.Time // see rebuild
 	rebuildTime   time.Duration
-	paused        bool // no job was given to a site in the last round
-	maybeRestored bool // some sites have not reported yet
+	paused        bool          // no job was given to a site in the last round
+	maybeRestored bool          // some sites have not reported since the start
+	reportsWithin time.Duration // after began; 0 when all sites have reported
 }
 
 // New returns a Scheduler.
@@ -97,6 +99,7 @@ func (s *Scheduler) reset() {
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.
 func (s *Scheduler) Run(ctx context.Context) {
 	s.began = time.Now()
+	s.reportsWithin = s.timeForReports()
 	s.cfg.Changes.follow(true)
 	defer s.cfg.Changes.follow(false)
 	var grants sync.WaitGroup

@@ -60,6 +60,9 @@ func (t *tx) saveNode(c *command.Node) *command.Result {
 	if before := n.Find(c.Id); before != nil && before.Level == c.Level {
 		saved.LevelSinceUs = before.LevelSinceUs
 	}
+	if n.Restored && n.ResumedUs == 0 {
+		n.ResumedUs = t.now
+	}
 	n.forget(c.Id)
 	n.Nodes = append(n.Nodes, saved)
 	return t.saveNodes(n)

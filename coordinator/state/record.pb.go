@@ -190,7 +190,9 @@ type Nodes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*command.Node        `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Invitations   []*NodeInvitation      `protobuf:"bytes,2,rep,name=invitations,proto3" json:"invitations,omitempty"`
-	Comparison    *command.Comparison    `protobuf:"bytes,3,opt,name=comparison,proto3" json:"comparison,omitempty"` // the newest; from level 2
+	Comparison    *command.Comparison    `protobuf:"bytes,3,opt,name=comparison,proto3" json:"comparison,omitempty"`                 // the newest; from level 2
+	Restored      bool                   `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`                    // the state comes from a backup, or from the last of several nodes
+	ResumedUs     int64                  `protobuf:"varint,5,opt,name=resumed_us,json=resumedUs,proto3" json:"resumed_us,omitempty"` // when the first node started after that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +246,20 @@ func (x *Nodes) GetComparison() *command.Comparison {
 		return x.Comparison
 	}
 	return nil
+}
+
+func (x *Nodes) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Nodes) GetResumedUs() int64 {
+	if x != nil {
+		return x.ResumedUs
+	}
+	return 0
 }
 
 // NodeInvitation lets one node join.
@@ -2870,13 +2886,16 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05level\x18\v \x01(\v2 .consort.command.v1.FeatureLevelR\x05level\x12!\n" +
 	"\fpurged_index\x18\n" +
 	" \x01(\x04R\vpurgedIndex\x12\"\n" +
-	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xbb\x01\n" +
+	"\rclock_jump_us\x18\t \x01(\x03R\vclockJumpUsJ\x04\b\a\x10\bJ\x04\b\b\x10\t\"\xf6\x01\n" +
 	"\x05Nodes\x12.\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x18.consort.command.v1.NodeR\x05nodes\x12B\n" +
 	"\vinvitations\x18\x02 \x03(\v2 .consort.state.v1.NodeInvitationR\vinvitations\x12>\n" +
 	"\n" +
 	"comparison\x18\x03 \x01(\v2\x1e.consort.command.v1.ComparisonR\n" +
-	"comparison\"f\n" +
+	"comparison\x12\x1a\n" +
+	"\brestored\x18\x04 \x01(\bR\brestored\x12\x1d\n" +
+	"\n" +
+	"resumed_us\x18\x05 \x01(\x03R\tresumedUs\"f\n" +
 	"\x0eNodeInvitation\x12!\n" +
 	"\ftoken_sha256\x18\x01 \x01(\fR\vtokenSha256\x12\x1d\n" +
 	"\n" +

@@ -1,9 +1,10 @@
-// Package atomicfile writes small files atomically: after a crash or power cut, a file has its old or its new content,
+// Package atomicfile writes files atomically: after a crash or power cut, a file has its old or its new content,
 // never a part of it.
 package atomicfile
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 )
@@ -11,7 +12,12 @@ import (
 // Write writes data to path and replaces a file there. When it returns without error, the new content is on the disk.
 // The directory must exist.
 func Write(path string, data []byte, mode os.FileMode) error {
-	temp, err := writeTemp(path, data, mode)
+	return WriteWith(path, mode, writing(data))
+}
+
+// WriteWith is like Write for content that a function writes. If that fails, path does not change.
+func WriteWith(path string, mode os.FileMode, write func(io.Writer) error) error {
+	temp, err := writeTemp(path, mode, write)
 	if err != nil {
 		return err
 	}
@@ -24,7 +30,7 @@ func Write(path string, data []byte, mode os.FileMode) error {
 
 // Create is like Write, but returns an error that wraps fs.ErrExist if the file exists.
 func Create(path string, data []byte, mode os.FileMode) error {
-	temp, err := writeTemp(path, data, mode)
+	temp, err := writeTemp(path, mode, writing(data))
 	if err != nil {
 		return err
 	}
@@ -48,8 +54,15 @@ func SyncDir(dir string) error {
 	return nil
 }
 
-// writeTemp writes data to a temporary file next to path and returns its name.
-func writeTemp(path string, data []byte, mode os.FileMode) (name string, err error) {
+func writing(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+// writeTemp writes a temporary file next to path and returns its name.
+func writeTemp(path string, mode os.FileMode, write func(io.Writer) error) (name string, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*.tmp")
 	if err != nil {
 		return "", fmt.Errorf("create a temporary file for %s: %w", path, err)
@@ -64,7 +77,7 @@ func writeTemp(path string, data []byte, mode os.FileMode) (name string, err err
 	if err := f.Chmod(mode); err != nil {
 		return "", err
 	}
-	if _, err := f.Write(data); err != nil {
+	if err := write(f); err != nil {
 		return "", err
 	}
 	if err := f.Sync(); err != nil {

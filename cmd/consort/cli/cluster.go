@@ -16,10 +16,10 @@ import (
 
 func (a *App) clusterCommand() *cobra.Command {
 	cmd := commandGroup("cluster", "Add, check and remove coordinators",
-		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. These commands need the
+		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. Most commands need the
 token of an operator, and can use any node as the server. docs/operating.md has the procedures.`,
 		a.clusterStatusCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(),
-		a.clusterUpgradeCommand(), a.clusterVerifyCommand())
+		a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand())
 	cmd.GroupID = GroupServe
 	return cmd
 }

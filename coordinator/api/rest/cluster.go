@@ -14,6 +14,7 @@ func (h *Handlers) addClusterRoutes(r fiber.Router) {
 	r.Post("/cluster/transfer", h.transferLeadership)
 	r.Post("/cluster/upgrade", h.raiseLevel)
 	r.Post("/cluster/verify", h.compareStates)
+	r.Post("/cluster/backup", h.sendBackup)
 }
 
 func (h *Handlers) getCluster(c *fiber.Ctx) error {

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
@@ -49,6 +50,7 @@ type Config struct {
 	Accounts    *accounts.Service
 	Notices     *notify.Service
 	Nodes       *cluster.Service
+	Backups     *backup.Service
 	Version     string
 	Program     *agentfile.Finder // the program consort-agent
 	// Cluster returns the id and the authority of the cluster.

@@ -1,0 +1,143 @@
+// Package backup writes a backup while the cluster works: the state at one moment, the keys, and all files that this
+// state refers to. Package backupfile has the format. Restore is in package coordinator, which knows the data folder.
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/content"
+	"consort/coordinator/pki"
+	"consort/coordinator/state"
+	"consort/coordinator/watch"
+	"consort/shared/backupfile"
+	"consort/shared/retry"
+)
+
+const (
+	keepAliveEvery = 10 * time.Second
+	// awayTries is how often a file is requested whose node does not answer, or that is still being copied.
+	awayTries = 60
+)
+
+// Config is the configuration of a Service.
+type Config struct {
+	Cluster, Version string
+	KeyDir           string // see package pki
+	State            *state.Store
+	// Open opens a stored file, wherever it is.
+	Open      func(sum string) (io.ReadCloser, error)
+	Guard     *auth.Guard
+	Hub       *watch.Hub
+	WallClock func() time.Time
+	Logger    *slog.Logger
+}
+
+// Service is safe for concurrent use.
+type Service struct{ cfg Config }
+
+// New returns a Service.
+func New(cfg Config) *Service { return &Service{cfg} }
+
+// Prepare checks the right to get a backup, and returns the function that writes it. That logs its errors: the receiver
+// only sees that the end is missing.
+func (s *Service) Prepare(p auth.Principal) (write func(io.Writer), err error) {
+	if err := s.cfg.Guard.Allow(p, auth.ManageCluster, auth.Cluster); err != nil {
+		return nil, err
+	}
+	keys, err := pki.ReadLastingKeys(s.cfg.KeyDir)
+	if err != nil {
+		return nil, err
+	}
+	header := backupfile.Header{Version: s.cfg.Version, Cluster: s.cfg.Cluster, Time: s.cfg.WallClock().UTC(), Keys: keys}
+	return func(to io.Writer) {
+		ctx, cancel := s.cfg.Hub.UntilClosed(context.Background())
+		defer cancel()
+		s.cfg.Logger.Info("a backup begins", "user", p.Name)
+		if err := s.write(ctx, to, header); err != nil {
+			s.cfg.Logger.Error("a backup has failed", "error", err)
+		}
+	}, nil
+}
+
+func (s *Service) write(ctx context.Context, to io.Writer, header backupfile.Header) error {
+	w, files, err := s.writeState(to, header)
+	if err != nil {
+		return err
+	}
+	tries := awayTries
+	for _, file := range files {
+		r, failure, err := s.openKeepingAlive(ctx, w, file.SHA256, tries)
+		switch {
+		case failure == nil:
+			err = errors.Join(err, w.AddFile(file.SHA256, file.Size, r), r.Close())
+		case err == nil && !s.isDeleted(file.SHA256): // the rest is still worth a backup
+			s.cfg.Logger.Error("a file is missing in the backup", "sha256", file.SHA256, "error", failure)
+			w.CountMissing()
+		}
+		if err != nil {
+			return err
+		}
+		if errors.Is(failure, content.ErrAway) {
+			tries = 1 // the same node may have many more
+		}
+	}
+	return w.Finish()
+}
+
+// writeState begins the backup, and lists its files. Copying them can take hours, which is too long for a snapshot.
+func (s *Service) writeState(to io.Writer, h backupfile.Header) (*backupfile.Writer, []content.File, error) {
+	snapshot, err := s.cfg.State.Snapshot()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer snapshot.Close()
+	w, err := backupfile.NewWriter(to, h, snapshot)
+	if err != nil {
+		return nil, nil, err
+	}
+	var files []content.File
+	err = snapshot.UsedFiles(func(sum string, size int64) { files = append(files, content.File{SHA256: sum, Size: size}) })
+	return w, files, err
+}
+
+// openKeepingAlive opens a file, which takes minutes if it is large and must be fetched or checked. failure is about
+// this file; err ends the backup.
+func (s *Service) openKeepingAlive(
+	ctx context.Context, w *backupfile.Writer, sum string, tries int,
+) (r io.ReadCloser, failure, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r, failure = s.cfg.Open(sum)
+		for ; errors.Is(failure, content.ErrAway) && tries > 1 && retry.Sleep(ctx, time.Second) == nil; tries-- {
+			r, failure = s.cfg.Open(sum)
+		}
+	}()
+	for {
+		select {
+		case <-done:
+			return r, failure, context.Cause(ctx)
+		case <-time.After(keepAliveEvery):
+			if err := w.KeepAlive(); err != nil {
+				cancel(err)
+			}
+		}
+	}
+}
+
+// isDeleted reports whether the last job that needed a file was deleted during the backup.
+func (s *Service) isDeleted(sum string) (deleted bool) {
+	_ = s.cfg.State.View(func(v *state.View) error { // after an error, the file counts as missing
+		c, err := v.Content(sum)
+		deleted = errors.Is(err, state.ErrNotFound) || err == nil && c.Refs == 0
+		return nil
+	})
+	return deleted
+}
