@@ -67,11 +67,15 @@ func LockDir(dir string, id Identity) (*DirLock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read data folder: %w", err)
 	}
+	if !isUnused(entries) && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == "FORMAT" }) {
+		return nil, fmt.Errorf("%w: %s is not empty and has no FORMAT file; "+
+			"choose an empty folder, or restore the file from a backup", ErrForeign, dir)
+	}
 	lock, err := openLock(dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFormat(dir, id, isUnused(entries)); err != nil {
+	if err := checkFormat(dir, id); err != nil {
 		lock.Close()
 		return nil, err
 	}
@@ -121,15 +125,11 @@ func isUnused(entries []os.DirEntry) bool {
 	return !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "LOCK" && e.Name() != "lost+found" })
 }
 
-// checkFormat checks the identity in the FORMAT file, or writes the file into an unused directory.
-func checkFormat(dir string, id Identity, unused bool) error {
+// checkFormat checks the identity in the FORMAT file, or writes the file if there is none.
+func checkFormat(dir string, id Identity) error {
 	path := filepath.Join(dir, "FORMAT")
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if !unused {
-			return fmt.Errorf("%w: %s is not empty and has no FORMAT file; "+
-				"choose an empty folder, or restore the file from a backup", ErrForeign, dir)
-		}
 		return writeFormat(path, id)
 	}
 	if err != nil {

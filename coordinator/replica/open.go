@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -90,8 +91,7 @@ func (r *Replica) openLog() (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make directory of the Raft log: %w", err)
 	}
-	r.wal, err = wal.Open(dir, wal.WithSegmentSize(r.cfg.segmentBytes), wal.WithLogger(newHCLog(r.cfg.Logger)))
-	if err != nil {
+	if err := r.openWAL(dir); err != nil {
 		return fmt.Errorf("open Raft log in %s: %w; if the log is damaged, %s", dir, err, restoreAdvice)
 	}
 	r.logStore = newLogStore(r.wal, r.cfg.WriteTimeout, r.logWritten, r.fail)
@@ -100,6 +100,19 @@ func (r *Replica) openLog() (err error) {
 		return fmt.Errorf("open snapshots in %s: %w", r.cfg.Dir, err)
 	}
 	return nil
+}
+
+// openWAL returns an error where raft-wal would end the process: it maps the list of its files into memory, and reads it
+// without checks.
+func (r *Replica) openWAL(dir string) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if recover() != nil {
+			err = fmt.Errorf("%w: wal-meta.db or another file is cut off or damaged", ErrCorrupt)
+		}
+	}()
+	r.wal, err = wal.Open(dir, wal.WithSegmentSize(r.cfg.segmentBytes), wal.WithLogger(newHCLog(r.cfg.Logger)))
+	return err
 }
 
 func (r *Replica) startRaft() error {

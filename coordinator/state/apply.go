@@ -24,8 +24,8 @@ const MinClockJump = 24 * time.Hour
 func (s *Store) ApplyBatch(entries []Entry) ([]any, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return nil, s.halted
+	if err := s.checkWritable(); err != nil {
+		return nil, err
 	}
 	results, err := s.applyBatch(entries)
 	if err != nil {

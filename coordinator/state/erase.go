@@ -44,8 +44,8 @@ func (s *Store) Erase() error {
 func (s *Store) renewReader() (earlier *sync.WaitGroup, err error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return nil, s.halted
+	if err := s.checkWritable(); err != nil {
+		return nil, err
 	}
 	db := s.current
 	if err := db.Update(func(txn *badger.Txn) error { return txn.Set(keyMeta(), encodeRecord(s.meta)) }); err != nil {
@@ -73,8 +73,8 @@ func (s *Store) useDatabase() (*database, error) {
 func (s *Store) flushMemoryTable() error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return s.halted
+	if err := s.checkWritable(); err != nil {
+		return err
 	}
 	err := s.current.Update(func(txn *badger.Txn) error { return txn.Set(newKey(tagScratch), nil) })
 	if err != nil {

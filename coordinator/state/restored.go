@@ -27,8 +27,8 @@ func (s *Snapshot) UsedFiles(fn func(sha string, size int64)) error {
 func (s *Store) MarkRestored() error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return s.halted
+	if err := s.checkWritable(); err != nil {
+		return err
 	}
 	record := encodeRecord(&Nodes{Restored: true})
 	if err := s.current.Update(func(txn *badger.Txn) error { return txn.Set(keyNodes(), record) }); err != nil {

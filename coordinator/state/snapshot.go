@@ -162,8 +162,8 @@ func (s *snapshotWriter) writeTrailer(meta *Meta) {
 func (s *Store) Restore(r io.Reader) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return s.halted
+	if err := s.checkWritable(); err != nil {
+		return err
 	}
 
 	name := fmt.Sprintf("db-%d", s.current.number()+1)

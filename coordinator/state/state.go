@@ -183,7 +183,8 @@ func (s *Store) switchTo(db *database, c cache) {
 // number first and definitions after it may cache the definitions until the number changes.
 func (s *Store) DefinitionsVersion() uint64 { return s.definitionsVersion.Load() }
 
-// Close waits for running queries and snapshots, and closes the store.
+// Close waits for running queries and snapshots, and closes the store. On a full disk, its files stay open until the
+// process ends: Badger would write its memory table, which the next start can do as well.
 func (s *Store) Close() error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -198,6 +199,9 @@ func (s *Store) Close() error {
 	s.halted = ErrClosed
 	s.reader.release()
 	s.replaced.Wait()
+	if s.checkSpace() != nil {
+		return nil
+	}
 	if err := s.current.closeWhenUnused(); err != nil {
 		return fmt.Errorf("close state: %w", err)
 	}
@@ -236,8 +240,8 @@ func (s *Store) LastClockJump() time.Time {
 func (s *Store) StoreConfiguration(index uint64, configuration []byte) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	if s.halted != nil {
-		return s.halted
+	if err := s.checkWritable(); err != nil {
+		return err
 	}
 	if index <= s.raft.Index {
 		return nil

@@ -1,0 +1,33 @@
+package state
+
+import (
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// neededSpace is enough for a transaction, and for the memory table that it may fill.
+const neededSpace = 32 << 20
+
+// checkSpace fails if the disk is almost full. Badger writes through memory maps of sparse files, so it gets no error
+// from a full disk: the kernel ends the process with SIGBUS. The files cannot be allocated in advance, because Badger
+// writes to each as soon as it has created it.
+func (s *Store) checkSpace() error {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(s.cfg.Dir, &disk); err != nil || disk.Blocks == 0 {
+		return nil // unknown; the write will show whether the disk works
+	}
+	if free := disk.Bavail * uint64(disk.Bsize); free < neededSpace {
+		return fmt.Errorf("the disk is full: %.1f MiB are free in %s; make room there, and start this node again",
+			float64(free)/(1<<20), s.cfg.Dir)
+	}
+	return nil
+}
+
+// checkWritable returns why nothing can be written any more, or nil. The caller holds applying.
+func (s *Store) checkWritable() error {
+	if s.halted == nil {
+		s.halted = s.checkSpace()
+	}
+	return s.halted
+}
