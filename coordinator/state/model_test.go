@@ -467,9 +467,13 @@ func TestModel(t *testing.T) {
 		furnished := int(w.index)
 		defer w.s.Close()
 		m := &model{jobs: map[string]*modelJob{}}
+		nodes := newNodesModel()
 		var entries []Entry
 		n := rapid.IntRange(60, 250).Draw(rt, "commands")
 		for range n {
+			if rapid.Bool().Draw(rt, "about nodes") {
+				entries = append(entries, nodes.step(rt, w))
+			}
 			body := drawCommand(rt, m)
 			before := hashRecords(rt, w.s)
 			e := w.entry(command.New("", body))
