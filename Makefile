@@ -14,7 +14,7 @@ SOAKTIME ?= 15m
 export CGO_ENABLED ?= 0
 export PATH := $(PATH):$(TOOLS)
 
-.PHONY: run build s3-server test soak soak-cluster lint generate bench fuzz clean
+.PHONY: run build s3-server test soak soak-cluster mutants lint generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -36,6 +36,9 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 
 soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
 	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
+
+mutants: ## ten deliberate mistakes, each of which a test must catch; needs root
+	scripts/mutants/run $(ARGS)
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## gofmt, vet, staticcheck, unreachable code, generated code that is out of date
 	@files=$$(git ls-files '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }

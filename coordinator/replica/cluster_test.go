@@ -259,3 +259,14 @@ func TestFailedLeaderIsReplaced(t *testing.T) {
 		t.Error("the failed node still leads")
 	}
 }
+
+// TestCutOffLeaderDoesNotRead reads before the leader has noticed that it is alone. The others could have a new one.
+func TestCutOffLeaderDoesNotRead(t *testing.T) {
+	t.Parallel() // it mostly waits for elections
+	nodes := cluster(t, 3)
+	leader := startAll(t, nodes)
+	leader.port.Close()
+	if err := leader.replica.WaitRead(within(t, time.Second)); !errors.Is(err, ErrNotLeader) {
+		t.Errorf("WaitRead: %v, want ErrNotLeader", err)
+	}
+}

@@ -226,3 +226,22 @@ func TestArchiveKeepsRecord(t *testing.T) {
 	w.purgeAll(64)
 	kept(0, append(record, data...)...)
 }
+
+// TestPurgeAfterSnapshot: a node that has learned of a deletion from a snapshot must still finish it.
+func TestPurgeAfterSnapshot(t *testing.T) {
+	w, other := newTestStore(t).setUp(), newTestStore(t)
+	w.completed(1)
+	w.ok(&command.DeleteJobs{Ids: []string{jobID(1)}})
+	if err := other.s.Restore(bytes.NewReader(snapshotBytes(t, w.s))); err != nil {
+		t.Fatal(err)
+	}
+	other.index, other.time = w.index, w.time
+	other.purgeAll(0)
+	other.view(func(v *View) error {
+		c, err := v.Content(sha("answer1"))
+		if c.GetRefs() != 0 {
+			t.Error("the result of the deleted job is kept")
+		}
+		return err
+	})
+}
