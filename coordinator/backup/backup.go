@@ -20,7 +20,7 @@ import (
 
 const (
 	keepAliveEvery = 10 * time.Second
-	// awayTries is how often a file is requested whose node does not answer, or that is still being copied.
+	// awayTries is how often a file is requested whose nodes or object store do not answer.
 	awayTries = 60
 )
 
@@ -78,6 +78,7 @@ func (s *Service) write(ctx context.Context, to io.Writer, header backupfile.Hea
 		case err == nil && !s.isDeleted(file.SHA256): // the rest is still worth a backup
 			s.cfg.Logger.Error("a file is missing in the backup", "sha256", file.SHA256, "error", failure)
 			w.CountMissing()
+			err = w.KeepAlive()
 		}
 		if err != nil {
 			return err
@@ -105,7 +106,7 @@ func (s *Service) writeState(to io.Writer, h backupfile.Header) (*backupfile.Wri
 	return w, files, err
 }
 
-// openKeepingAlive opens a file, which takes minutes if it is large and must be fetched or checked. failure is about
+// openKeepingAlive opens a file, which takes minutes if it is large and must be checked first. failure is about
 // this file; err ends the backup.
 func (s *Service) openKeepingAlive(
 	ctx context.Context, w *backupfile.Writer, sum string, tries int,

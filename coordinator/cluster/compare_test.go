@@ -34,7 +34,7 @@ func TestDifferingState(t *testing.T) {
 			t.Errorf("while the node is off: %+v", good.Cluster())
 		}
 
-		if err := good.API().RemoveNode(t.Context(), id); err != nil || hasProblem(good, "another state") {
+		if err := good.API().RemoveNode(t.Context(), id, false); err != nil || hasProblem(good, "another state") {
 			t.Errorf("after its removal: %+v, %v", good.Cluster(), err)
 		}
 	})

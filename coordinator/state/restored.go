@@ -4,22 +4,12 @@ import (
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
-	"google.golang.org/protobuf/proto"
 )
 
 // UsedFiles calls fn with each file that has a reference in the snapshot.
 func (s *Snapshot) UsedFiles(fn func(sha string, size int64)) error {
 	v := &View{txn: s.reader.Txn}
-	return v.forEach(newKey(tagContent), nil, func(item *badger.Item) (bool, error) {
-		c := new(Content)
-		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, c) }); err != nil {
-			return false, corruptRecord(item.Key(), err)
-		}
-		if c.Refs > 0 {
-			fn(hexSHA(item.Key()[1:]), c.Size)
-		}
-		return true, nil
-	})
+	return v.EachUsedFile("", func(sha string, size int64) bool { fn(sha, size); return true })
 }
 
 // MarkRestored deletes all nodes and their invitations, and notes that the state may lack the newest changes. This is
