@@ -20,8 +20,8 @@ import (
 	"consort/shared/testenv"
 )
 
-// TestMistakesOfOperators checks what the program prints. Package cluster tests the mistakes that need several nodes, or
-// another clock.
+// TestMistakesOfOperators checks what the program prints. Package cluster tests the mistakes that need several nodes,
+// or another clock.
 func TestMistakesOfOperators(t *testing.T) {
 	n := newInstallation(t)
 	n.start()

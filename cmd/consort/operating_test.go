@@ -11,8 +11,8 @@ import (
 	"consort/shared/testenv"
 )
 
-// TestOperatingPageWorks runs every block of docs/operating.md on simulated hosts. Only systemd and DNS are replaced: by
-// testdata/systemctl, and by /etc/hosts.
+// TestOperatingPageWorks runs every block of docs/operating.md on simulated hosts. Only systemd and DNS are replaced:
+// by testdata/systemctl, and by /etc/hosts.
 func TestOperatingPageWorks(t *testing.T) {
 	o := newOperator(t)
 	o.setUpCluster()

@@ -48,8 +48,8 @@ func newRecoverCommand() *cobra.Command {
 	return withDataFolder(&cobra.Command{
 		Use:   "recover --data DIR",
 		Short: "Continue with one node after most were lost",
-		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever: it cannot be undone. The node
-keeps all changes and files that it has received. Those that only the lost nodes had are lost.
+		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever: it cannot be undone.
+The node keeps all changes and files that it has received. Those that only the lost nodes had are lost.
 
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster recover --data /var/lib/consort",

@@ -49,8 +49,8 @@ func wantMainResult(t *testing.T, n *coordtest.Node, job, want string) {
 	}
 }
 
-// TestRestoreBackup: one job has ended before the backup, and one begins after it. That one must not run twice, although
-// its site needs minutes to find the restored cluster, and the leader changes meanwhile.
+// TestRestoreBackup: one job has ended before the backup, and one begins after it. That one must not run twice,
+// although its site needs minutes to find the restored cluster, and the leader changes meanwhile.
 func TestRestoreBackup(t *testing.T) {
 	withThreeNodes(t, func(t *testing.T, a, b, c *coordtest.Node) {
 		brest, rome := c.AddSite("brest"), c.AddSite("rome")

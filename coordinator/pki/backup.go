@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// lastingFiles are the keys that a restored cluster keeps: sites know the host key, and secret parameters need the other.
+// lastingFiles are the keys that a restored cluster keeps: sites know the host key, and secrets need the other.
 var lastingFiles = []string{"ssh_host_ed25519_key", "cluster.key"}
 
 // ReadLastingKeys reads the keys for a backup. That of the authority is not among them.

@@ -102,8 +102,8 @@ func (r *Replica) openLog() (err error) {
 	return nil
 }
 
-// openWAL returns an error where raft-wal would end the process: it maps the list of its files into memory, and reads it
-// without checks.
+// openWAL returns an error where raft-wal would end the process: it maps the list of its files into memory, and reads
+// it without checks.
 func (r *Replica) openWAL(dir string) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
