@@ -14,6 +14,12 @@ import (
 // MaxDepth is the maximum nesting of tables and arrays. It limits the memory that a malicious file can use.
 const MaxDepth = 32
 
+// More limits for malicious files. Decoding takes time by the square of the number of keys.
+const (
+	maxEntries = 30_000 // keys and elements of arrays
+	maxKey     = 1000   // bytes of a key with all its tables
+)
+
 // Positions has the positions of all keys in a TOML text. With it, checks after decoding can report the line of a
 // problem.
 type Positions struct {
@@ -137,8 +143,8 @@ func (w *walker) visitHeader(n *unstable.Node) error {
 	for it := n.Key(); it.Next(); {
 		at = int(it.Node().Raw.Offset)
 		path = append(path, string(it.Node().Data))
-		if len(path) > MaxDepth {
-			return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+		if err := w.checkLimits(path, at); err != nil {
+			return err
 		}
 		name := pathString(path)
 		last, isArray := w.last[name]
@@ -167,8 +173,8 @@ func (w *walker) visitKeyValue(parent []string, n *unstable.Node) error {
 			at = int(it.Node().Raw.Offset)
 		}
 		path = append(path, string(it.Node().Data))
-		if len(path) > MaxDepth {
-			return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+		if err := w.checkLimits(path, at); err != nil {
+			return err
 		}
 		if !it.IsLast() {
 			w.record(path, at, unstable.InlineTable, "")
@@ -178,8 +184,8 @@ func (w *walker) visitKeyValue(parent []string, n *unstable.Node) error {
 }
 
 func (w *walker) visitValue(path []string, n *unstable.Node, at int) error {
-	if len(path) > MaxDepth {
-		return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+	if err := w.checkLimits(path, at); err != nil {
+		return err
 	}
 	w.record(path, at, n.Kind, string(n.Data))
 
@@ -205,6 +211,18 @@ func (w *walker) visitValue(path []string, n *unstable.Node, at int) error {
 			}
 			i++
 		}
+	}
+	return nil
+}
+
+func (w *walker) checkLimits(path []string, at int) error {
+	switch {
+	case len(path) > MaxDepth:
+		return &syntaxError{at, fmt.Sprintf("nested deeper than %d levels", MaxDepth)}
+	case len(w.entries) >= maxEntries:
+		return &syntaxError{at, fmt.Sprintf("the file has more than %d keys and values", maxEntries)}
+	case len(pathString(path)) > maxKey:
+		return &syntaxError{at, fmt.Sprintf("a key is longer than %d bytes", maxKey)}
 	}
 	return nil
 }
