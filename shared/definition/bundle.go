@@ -47,6 +47,25 @@ func (b *Bundle) File(path string) *File {
 	return nil
 }
 
+// Contents returns the files by their paths.
+func (b *Bundle) Contents() map[string][]byte {
+	contents := map[string][]byte{}
+	for _, f := range b.Files {
+		contents[f.Path] = f.Data
+	}
+	return contents
+}
+
+// ListedFiles returns the files that a definition.toml lists, also if it has other problems. ok is false if the text
+// cannot be decoded.
+func ListedFiles(text []byte) (paths []string, ok bool) {
+	d, _, err := parse(MainFile, text)
+	if err != nil {
+		return nil, false
+	}
+	return d.Files[:min(len(d.Files), MaxFiles)], true
+}
+
 // Digest returns the digest of a definition, the hash of all its files. Users can compute it themselves with
 // `sha256sum FILES | LC_ALL=C sort | sha256sum`.
 func Digest(files []File) string {

@@ -171,25 +171,40 @@ type Exit struct {
 }
 
 // Element is a part of a command: one argument, or a list of arguments. The whole list is omitted if a parameter or
-// input in it is unset. In JSON it is a string or an array of strings.
+// input in it is unset. In JSON it is a string, an array of strings, or an object as in TOML.
 type Element struct {
 	List   []string
-	IsList bool // it is a list
+	IsList bool   // it is a list
+	When   string // a boolean parameter: the list is omitted unless it is true; empty: none
 }
 
-// MarshalJSON writes a string or an array.
+// conditionalJSON is an Element with a condition.
+type conditionalJSON struct {
+	When      string   `json:"when"`
+	Arguments []string `json:"arguments"`
+}
+
+// MarshalJSON writes a string, an array or an object.
 func (e Element) MarshalJSON() ([]byte, error) {
+	if e.When != "" {
+		return json.Marshal(conditionalJSON{e.When, e.List})
+	}
 	if e.IsList {
 		return json.Marshal(e.List)
 	}
 	return json.Marshal(strings.Join(e.List, ""))
 }
 
-// UnmarshalJSON reads a string or an array.
+// UnmarshalJSON reads a string, an array or an object.
 func (e *Element) UnmarshalJSON(data []byte) error {
 	var one string
 	if json.Unmarshal(data, &one) == nil {
 		*e = Element{List: []string{one}}
+		return nil
+	}
+	var conditional conditionalJSON
+	if json.Unmarshal(data, &conditional) == nil {
+		*e = Element{List: conditional.Arguments, IsList: true, When: conditional.When}
 		return nil
 	}
 	e.IsList = true

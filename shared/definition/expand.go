@@ -2,8 +2,10 @@ package definition
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -54,6 +56,10 @@ func (d *Definition) Argv(ctx ArgvContext) ([]string, error) {
 }
 
 func (d *Definition) expandElement(ctx ArgvContext, e Element) ([]string, error) {
+	if values, _ := ctx.Values.Get(e.When); e.When != "" && !slices.Contains(values, "true") {
+		return nil, nil
+	}
+
 	var args []string
 	for _, s := range e.List {
 		parts, err := parseParts(s)
@@ -121,6 +127,24 @@ func (d *Definition) lookup(ctx ArgvContext, p part) []string {
 		return []string{ctx.Script}
 	}
 	return []string{p.text}
+}
+
+// Translate converts a text of the definition for another system. field converts the placeholder of a parameter or
+// input, which may have many values. fixed converts the rest, with the defaults of resources.
+func (d *Definition) Translate(
+	text string, fixed func(string) string, field func(name string, many bool) string,
+) string {
+	parts, _ := parseParts(text) // the definition is valid
+	resources, _ := d.Resources(nil)
+	var out strings.Builder
+	for _, p := range parts {
+		if p.kind == paramRef || p.kind == inputRef {
+			out.WriteString(field(p.text, d.canHaveMany(p)))
+		} else {
+			out.WriteString(fixed(d.lookup(ArgvContext{Resources: resources, Script: d.Run.Script}, p)[0]))
+		}
+	}
+	return cmp.Or(out.String(), fixed(""))
 }
 
 // Environment returns the environment variables of the definition as NAME=value, sorted. It omits variables that

@@ -88,6 +88,9 @@ func parse(file string, text []byte) (*Definition, *lint, error) {
 	}
 	l.where = where
 	d := l.convert(&doc)
+	if max(len(d.Files), len(d.Parameters), len(d.Inputs), len(d.Outputs), len(d.Config)) > 2*maxList {
+		return nil, nil, config.Errors{{File: file, Problem: fmt.Sprintf("a list has more than %d entries", maxList)}}
+	}
 	l.checkDefinition(d)
 	return d, l, nil
 }
@@ -97,10 +100,14 @@ type lint struct {
 	file  string
 	where *config.Positions
 	errs  config.Errors
+	effort
 }
 
 // add records a problem of the key at path, such as "parameter[2].unit".
 func (l *lint) add(path, format string, args ...any) {
+	if len(l.errs) >= maxProblems {
+		return
+	}
 	line, column := l.where.Find(path)
 	l.errs = append(l.errs, &config.Error{
 		File: l.file, Line: line, Column: column, Key: path, Problem: fmt.Sprintf(format, args...),
@@ -400,7 +407,7 @@ func newInput(doc *inputTOML) Input {
 	return in
 }
 
-// convertCommand converts run.command, a list of strings and lists of strings.
+// convertCommand converts run.command, a list of strings, lists of strings and tables.
 func (l *lint) convertCommand(list []any) []Element {
 	var elements []Element
 	for i, v := range list {
@@ -409,18 +416,35 @@ func (l *lint) convertCommand(list []any) []Element {
 		case string:
 			elements = append(elements, Element{List: []string{v}})
 		case []any:
-			e := Element{IsList: true}
-			for j, w := range v {
-				s, ok := w.(string)
-				if !ok {
-					l.add(fmt.Sprintf("%s[%d]", path, j), "must be a string")
-				}
-				e.List = append(e.List, s)
-			}
-			elements = append(elements, e)
+			elements = append(elements, l.convertList(path, v))
+		case map[string]any:
+			elements = append(elements, l.convertConditional(path, v))
 		default:
-			l.add(path, "must be a string or a list of strings")
+			l.add(path, "must be a string or a list of strings, or a table of when and arguments")
 		}
 	}
 	return elements
+}
+
+func (l *lint) convertList(path string, list []any) Element {
+	e := Element{IsList: true}
+	for i, v := range list {
+		s, ok := v.(string)
+		if !ok {
+			l.add(fmt.Sprintf("%s[%d]", path, i), "must be a string")
+		}
+		e.List = append(e.List, s)
+	}
+	return e
+}
+
+// convertConditional converts arguments that depend on a boolean parameter.
+func (l *lint) convertConditional(path string, table map[string]any) Element {
+	list, isList := table["arguments"].([]any)
+	e := l.convertList(path+".arguments", list)
+	e.When, _ = table["when"].(string)
+	if !isList || e.When == "" || len(table) != 2 {
+		l.add(path, `must have the form { when = "PARAMETER", arguments = ["--flag"] }`)
+	}
+	return e
 }

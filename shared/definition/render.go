@@ -128,9 +128,16 @@ func yamlForbids(r rune) bool { return r >= 0x7f && r < 0xa0 || r == 0xFEFF }
 // checkTemplate checks the placeholders of a template. It refuses free text: many programs do not read quoted text in
 // configuration files correctly.
 func (l *lint) checkTemplate(key string, d *Definition, c ConfigFile, text []byte) {
+	if l.templates += len(text); l.templates > maxTemplates {
+		l.add(key, "the templates together are larger than %d MiB", maxTemplates>>20)
+		return
+	}
 	parts, err := parseParts(string(text))
 	if err != nil {
 		l.add(key, "%s: %v", c.Template, err)
+		return
+	}
+	if !l.countPlaceholders(key, parts) {
 		return
 	}
 

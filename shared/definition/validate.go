@@ -227,8 +227,7 @@ func (l *lint) checkOutputName(path, name string) {
 	if !ids.ValidField(name) {
 		l.add(path, "must be a letter followed by letters, digits or _, at most 64 characters")
 	}
-	lower := strings.ToLower(name)
-	if slices.Contains(reservedOutputs, lower) || strings.HasPrefix(lower, "prov") {
+	if IsReservedOutput(name) {
 		l.add(path, "%q is reserved; reserved names (in upper or lower case): %s, prov*",
 			clip(name), strings.Join(reservedOutputs, ", "))
 	}
@@ -351,7 +350,14 @@ func joinNames(names []string) string {
 	if len(names) == 0 {
 		return "none"
 	}
-	return strings.Join(names, ", ")
+	var listed []string
+	for _, name := range names[:min(len(names), maxListedNames)] {
+		listed = append(listed, clip(name))
+	}
+	if len(names) > len(listed) {
+		listed = append(listed, "…")
+	}
+	return strings.Join(listed, ", ")
 }
 
 func inputNames(d *Definition) []string {
@@ -368,4 +374,13 @@ func parameterNames(d *Definition) []string {
 		names = append(names, p.Name)
 	}
 	return names
+}
+
+// ValidAlias reports whether s can be another name of a definition, such as "SExtractor".
+func ValidAlias(s string) bool { return aliasPattern.MatchString(s) }
+
+// IsReservedOutput reports whether a name is kept for the results that the coordinators add.
+func IsReservedOutput(name string) bool {
+	lower := strings.ToLower(name)
+	return slices.Contains(reservedOutputs, lower) || strings.HasPrefix(lower, "prov")
 }

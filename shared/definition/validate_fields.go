@@ -110,6 +110,9 @@ func (l *lint) checkConstraints(path string, p *Parameter) {
 		l.add(path+".max_length", "must be from 1 to %d characters", MaxValue)
 	}
 	if p.Pattern != "" {
+		if !l.countPattern(path+".pattern", p) {
+			return
+		}
 		if _, err := compileWhole(p.Pattern); err != nil {
 			l.add(path+".pattern", "is not a valid RE2 expression: %v", err)
 			return

@@ -56,7 +56,7 @@ func (l *lint) checkFiles(d *Definition) {
 		if problem := pathProblem(name); problem != "" {
 			l.add(key, "%s", problem)
 		}
-		if seen[name] {
+		if seen[name] || strings.HasPrefix(name, MainFile+"/") {
 			l.add(key, "%q is a duplicate; %s is always part of a definition", clip(name), MainFile)
 		}
 		seen[name] = true
@@ -83,6 +83,9 @@ func (l *lint) checkPathConflicts(d *Definition) {
 	files := map[string]string{}   // path -> description of the file
 	folders := map[string]string{} // path -> description of a file in the folder
 	add := func(key, name, description string) {
+		if pathProblem(name) != "" {
+			return // reported with its key
+		}
 		if other, exists := files[name]; exists {
 			l.add(key, "%q is already the path of %s", clip(name), other)
 			return
@@ -172,6 +175,9 @@ func (l *lint) checkElement(key string, d *Definition, e Element) {
 	if e.IsList && len(e.List) == 0 {
 		l.add(key, "must not be an empty list")
 	}
+	if e.When != "" {
+		l.checkCondition(key+".when", d, e.When)
+	}
 
 	for i, s := range e.List {
 		at := key
@@ -194,11 +200,23 @@ func (l *lint) checkElement(key string, d *Definition, e Element) {
 	}
 }
 
+func (l *lint) checkCondition(key string, d *Definition, name string) {
+	switch p := d.Parameter(name); {
+	case p == nil || p.Name != name:
+		l.add(key, "unknown parameter %q; available: %s", clip(name), joinNames(parameterNames(d)))
+	case p.Type != Boolean || p.isArray() || p.Multiplicity.Many() || p.Secret:
+		l.add(key, "%s must have the type boolean and one value, and must not be secret", name)
+	}
+}
+
 // parsePlaceholders splits a text at its placeholders and checks them.
 func (l *lint) parsePlaceholders(key string, d *Definition, s string) []part {
 	parts, err := parseParts(s)
 	if err != nil {
 		l.add(key, "%v", err)
+		return nil
+	}
+	if !l.countPlaceholders(key, parts) {
 		return nil
 	}
 	for _, p := range parts {

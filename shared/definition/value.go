@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -247,4 +248,10 @@ func (p *Parameter) optionList() string {
 		names[i] = o.Value
 	}
 	return strings.Join(names, ", ")
+}
+
+// Contains reports whether checked values of the parameter include the one that a user wrote as text.
+func (p *Parameter) Contains(values []string, text string) bool {
+	wanted, err := p.check(text)
+	return err == nil && slices.Contains(values, wanted)
 }
