@@ -1,0 +1,156 @@
+package opus
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/config"
+	"consort/shared/definition"
+)
+
+// Export converts a definition into a job description.
+func Export(b *definition.Bundle) ([]byte, Report, error) {
+	var report Report
+	if err := report.addLostKeys(b); err != nil {
+		return nil, nil, err
+	}
+	d := b.Definition
+	job := group{
+		Name: d.Name, Type: "meta", UType: descriptionType, Description: cmp.Or(d.Description, d.Title),
+		Params: append(headParams(d, &report), textParam("script", exportScript(b, &report), "")),
+		Groups: []group{exportParameters(d, &report), exportInputs(d), exportOutputs(d)},
+	}
+	text, err := xml.MarshalIndent(votable{
+		Namespace: "http://www.ivoa.net/xml/VOTable/v1.3", Version: "1.3", Resources: []group{job},
+	}, "", "  ")
+	return append(text, '\n'), report, err // OPUS cannot read a file that declares its encoding
+}
+
+func textParam(name, text, utype string) param {
+	return param{Name: name, Value: text, Datatype: "char", ArraySize: "*", UType: utype}
+}
+
+func headParams(d *definition.Definition, report *Report) []param {
+	var contact definition.Person
+	if len(d.People) > 0 {
+		contact = d.People[max(0, slices.IndexFunc(d.People, func(p definition.Person) bool { return p.Contact }))]
+	}
+	if len(d.People) > 1 {
+		report.add("people: only %s is kept, as the contact", contact.Name)
+	}
+	seconds := strconv.Itoa(int(d.Duration.Default.Std().Seconds()))
+	return []param{
+		textParam("doculink", d.Doc, descriptionType+".doculink"),
+		textParam("type", d.Type, descriptionType+".type"),
+		textParam("subtype", d.Subtype, descriptionType+".subtype"),
+		textParam("version", d.Version, descriptionType+".version"),
+		textParam("contact_name", contact.Name, "voprov:Agent.name"),
+		textParam("contact_email", contact.Email, "voprov:Agent.email"),
+		{Name: "executionDuration", Value: seconds, Datatype: "int", UType: "uws:Job.executionDuration"},
+		{Name: "quote", Value: seconds, Datatype: "int", UType: "uws:Job.quote"},
+	}
+}
+
+func exportParameters(d *definition.Definition, report *Report) group {
+	g := group{Name: "InputParams"}
+	for _, p := range d.Parameters {
+		if p.Secret {
+			report.add("parameter %s is left out: OPUS would not keep it secret", p.Name)
+			continue
+		}
+		out := textParam(p.Name, strings.Join(p.Default, " "), p.UType)
+		out.XType, out.Unit, out.UCD, out.Description = p.XType, p.Unit, p.UCD, cmp.Or(p.Description, p.Title)
+		if !p.Type.Textual() {
+			out.Datatype, out.ArraySize = string(p.Type), p.ArraySize
+		}
+		if !p.Required {
+			out.Type = optional
+		}
+		if p.Min != "" || p.Max != "" || len(p.Options) > 0 {
+			out.Values = &values{Min: valueOrNil(string(p.Min)), Max: valueOrNil(string(p.Max))}
+		}
+		for _, o := range p.Options {
+			out.Values.Options = append(out.Values.Options, value{o.Value})
+		}
+		g.Params = append(g.Params, out)
+	}
+	return g
+}
+
+func valueOrNil(text string) *value {
+	if text == "" {
+		return nil
+	}
+	return &value{text}
+}
+
+func exportInputs(d *definition.Definition) group {
+	g := group{Name: "Used"}
+	for _, in := range d.Inputs {
+		g.Groups = append(g.Groups, group{
+			Name: in.Name, UType: "voprov:UsedDescription", Description: cmp.Or(in.Description, in.Title),
+			Params: []param{
+				textParam("multiplicity", in.Multiplicity.String(), "voprov:UsedDescription.multiplicity"),
+				textParam("default", cmp.Or(in.Default, in.File), "voprov:Entity.id"),
+				textParam("content_type", strings.Join(in.ContentType, ", "), "voprov:EntityDescription.content_type"),
+				textParam("url", cmp.Or(strings.Replace(in.URL, "{ID}", "$ID", 1), uploadURL), "voprov:EntityDescription.url"),
+			},
+		})
+	}
+	return g
+}
+
+// exportOutputs puts the main output first. In OPUS, a result has the name of the parameter that names its file.
+func exportOutputs(d *definition.Definition) group {
+	g := group{Name: "Generated"}
+	for _, o := range d.Outputs {
+		at := len(g.Groups)
+		if o.Main {
+			at = 0
+		}
+		g.Groups = slices.Insert(g.Groups, at, group{
+			Name: cmp.Or(o.NameFrom, o.Name), UType: "voprov:WasGeneratedBy", Description: cmp.Or(o.Description, o.Title),
+			Params: []param{
+				textParam("multiplicity", o.Multiplicity.String(), "voprov:WasGeneratedByDescription.multiplicity"),
+				textParam("default", o.File, "voprov:Entity.id"),
+				textParam("content_type", o.ContentType, "voprov:EntityDescription.content_type"),
+			},
+		})
+	}
+	return g
+}
+
+// addLostKeys reports the keys that the author has written and OPUS does not have.
+func (r *Report) addLostKeys(b *definition.Bundle) error {
+	written, err := config.Locate(b.File(definition.MainFile).Data)
+	if err != nil {
+		return err
+	}
+	add := func(where, prefix string, keys ...string) {
+		keys = slices.DeleteFunc(keys, func(key string) bool { return !written.Has(prefix + key) })
+		if len(keys) > 0 {
+			r.add("%s: left out, because OPUS has no such keys: %s", where, strings.Join(keys, ", "))
+		}
+	}
+
+	d := b.Definition
+	add("job", "", "title", "aliases", "cite", "licence", "config", "software", "resources", "duration.max", "retention",
+		"retry", "run.launcher", "run.exit")
+	for i, p := range d.People {
+		add(p.Name, fmt.Sprintf("people[%d].", i), "role", "orcid")
+	}
+	for i, p := range d.Parameters {
+		add("parameter "+p.Name, fmt.Sprintf("parameter[%d].", i), "title", "group", "pattern", "max_length", "multiplicity")
+	}
+	for i, in := range d.Inputs {
+		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from")
+	}
+	for i, o := range d.Outputs {
+		add("output "+o.Name, fmt.Sprintf("output[%d].", i), "title", "usage", "derived_from")
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package opus
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/shared/definition"
+	"consort/shared/uws"
+)
+
+// maxEmbedded is how many bytes of files an exported script contains.
+const maxEmbedded = 256 << 10
+
+// exportScript returns a bash script that does what the definition runs. OPUS has no other files, so the script writes
+// them. An imported definition gets its own script back.
+func exportScript(b *definition.Bundle, report *Report) string {
+	d, files := b.Definition, b.Contents()
+	if len(d.Files) == 2 && bytes.Equal(files[runnerFile], runner) && files[scriptFile] != nil &&
+		!slices.ContainsFunc(d.Outputs, isRenamed) {
+		return string(files[scriptFile])
+	}
+
+	var out strings.Builder
+	for _, name := range d.Files {
+		writeFile(&out, name, files[name], report)
+	}
+	for _, in := range d.Inputs {
+		if in.Multiplicity.Many() {
+			report.add("input %s: the script does not put its files into %s", in.Name, in.File)
+			continue
+		}
+		fmt.Fprintf(&out, "if [ -f \"$%[1]s\" ] && [ \"$%[1]s\" != %[2]s ]; then install -D -- \"$%[1]s\" %[2]s; fi\n",
+			in.Name, shellQuote(in.File))
+	}
+	for _, c := range d.Config {
+		report.add("the script does not write the configuration file %s; add that by hand", c.File)
+	}
+	writeCommand(&out, d)
+	return out.String()
+}
+
+// isRenamed reports whether the import may have given an output another name than its variable has.
+func isRenamed(o definition.Output) bool {
+	name, found := strings.CutPrefix(o.Name, "out_")
+	return found && definition.IsReservedOutput(name)
+}
+
+func writeFile(out *strings.Builder, name string, data []byte, report *Report) {
+	if out.Len()+len(data) > maxEmbedded || !uws.LegalXML(string(data)) {
+		report.add("the file %s is left out: it is no text, or too large for the script", name)
+		return
+	}
+	if bytes.Contains(data, []byte("CONSORT_")) {
+		report.add("the file %s uses variables CONSORT_*, which OPUS does not set", name)
+	}
+	if dir := path.Dir(name); dir != "." {
+		fmt.Fprintf(out, "mkdir -p %s\n", shellQuote(dir))
+	}
+	fmt.Fprintf(out, "printf %%s %s >%s\n", shellQuote(string(data)), shellQuote(name))
+}
+
+// writeCommand writes lines that collect the arguments in an array, and start the code.
+func writeCommand(out *strings.Builder, d *definition.Definition) {
+	for _, name := range slices.Sorted(maps.Keys(d.Run.Environment)) {
+		word, _ := shellWord(d, d.Run.Environment[name])
+		fmt.Fprintf(out, "export %s=%s\n", name, word)
+	}
+	command := d.Run.Command
+	if len(command) == 0 {
+		command = []definition.Element{{List: append(slices.Clone(d.Run.Interpreter), "{script}")}}
+	}
+
+	out.WriteString("_command=()\n")
+	for _, e := range command {
+		var words []string
+		if e.When != "" {
+			fmt.Fprintf(out, "[[ $%s != [tT1]* ]] || ", e.When)
+		}
+		for _, text := range e.List {
+			word, variables := shellWord(d, text)
+			words = append(words, word)
+			for _, name := range variables {
+				fmt.Fprintf(out, "[ -z \"$%s\" ] || ", name)
+			}
+		}
+		fmt.Fprintf(out, "_command+=(%s)\n", strings.Join(words, " "))
+	}
+	out.WriteString(`"${_command[@]}"`)
+	if d.Run.Stdin != "" {
+		word, _ := shellWord(d, d.Run.Stdin)
+		out.WriteString(" <" + word)
+	}
+	out.WriteString("\n")
+}
+
+// shellWord converts a text with placeholders, and returns the variables that it uses.
+func shellWord(d *definition.Definition, text string) (word string, variables []string) {
+	word = d.Translate(text, shellQuote, func(name string, many bool) string {
+		variables = append(variables, name)
+		if many {
+			return "$" + name // OPUS has blanks between the values
+		}
+		return `"$` + name + `"`
+	})
+	return word, variables
+}
+
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
