@@ -17,6 +17,7 @@ import (
 	"consort/agent/policy"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -143,7 +144,9 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 		return nil, 0, attempt.ErrUndecided // current has logged the reason
 	}
 
-	r.Pinned = p.pins[r.Definition][r.Version]
+	if !r.Draft { // the drafts of a version differ from each other, and from what is published later
+		r.Pinned = p.pins[r.Definition][r.Version]
+	}
 	number, err := now.Match(r)
 	switch {
 	case err != nil && r.Pinned != "" && r.Pinned != r.Digest:
@@ -151,7 +154,7 @@ func (p *policyFile) match(r policy.Request) (*policy.Policy, int, error) {
 		return nil, 0, err
 	case err != nil:
 		return nil, 0, err
-	case r.Pinned == "" && now.Allow[number-1].ByVersion():
+	case r.Pinned == "" && !r.Draft && now.Allow[number-1].ByVersion():
 		if err := p.pin(r); err != nil {
 			p.logger.Error("cannot accept a job, because the digest of its definition cannot be pinned", "error", err)
 			return nil, 0, attempt.ErrUndecided
@@ -179,6 +182,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 
 	now, number, err := p.match(policy.Request{
 		Definition: d.Name, Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
+		Draft: ids.IsDraft(lease.Definition.Version),
 		Cores: lease.Resources.Total().Cores, MemoryBytes: lease.Resources.Total().MemoryBytes,
 		Duration: time.Duration(lease.RunLimitSeconds) * time.Second, URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
@@ -189,17 +193,23 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		return attempt.Permission{}, err
 	}
 
+	permission := permissionOf(now, d)
+	rule := &now.Allow[number-1]
+	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), placementOf(rule)
+	return permission, nil
+}
+
+// permissionOf returns what a policy gives to a code under any rule.
+func permissionOf(p *policy.Policy, d *definition.Definition) attempt.Permission {
 	var software []string
 	for _, s := range d.Software {
 		software = append(software, s.Name)
 	}
-
-	installed, image := now.Installed(software...)
+	installed, image := p.Installed(software...)
 	return attempt.Permission{
-		Software: installed, Image: image,
-		Variables: now.Variables(software...), Rule: number, MaxOutput: int64(now.Allow[number-1].MaxOutput),
-		URLs: now.Fetch.URLs, MaxInput: now.Fetch.MaxBytes(), Placement: placementOf(&now.Allow[number-1]),
-	}, nil
+		Software: installed, Image: image, Variables: p.Variables(software...),
+		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(),
+	}
 }
 
 // policySummary is what a poll reports about the policy, so that the coordinators lease no job that it refuses.
@@ -230,7 +240,7 @@ func (p *policyFile) summary() policySummary {
 	for _, r := range now.Allow {
 		placements = append(placements, placementOf(&r))
 		accepts = append(accepts, siteapi.AcceptRule{
-			Definition: r.Definition, Digests: r.Digests, Versions: r.Versions, Owners: r.Owners,
+			Definition: r.Definition, Digests: r.Digests, Versions: r.Versions, Drafts: r.Drafts, Owners: r.Owners,
 			MaxCores: r.MaxCores, MaxMemoryBytes: int64(r.MaxMemory), MaxSeconds: int64(r.MaxDuration.Std().Seconds()),
 		})
 	}

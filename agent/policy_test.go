@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"consort/agent/agenttest"
 	"consort/agent/batch"
 	"consort/agent/policy"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -134,4 +136,25 @@ func TestPins(t *testing.T) {
 	}
 	w.waitPoll("a poll about broken pins",
 		func(p siteapi.PollRequest) bool { return p.Drain && strings.Contains(p.Problem, policy.PinsFile) })
+}
+
+// TestPolicyForDrafts: the agent checks drafts itself, and they neither make nor break the pin of their version.
+func TestPolicyForDrafts(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "policy.toml")
+		if err := os.WriteFile(path, fmt.Appendf(nil, "%s\ndrafts = %v\n", agenttest.AllowCode, allowed), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p := openPolicy(path, t.TempDir(), refusePlacement, slog.New(slog.DiscardHandler))
+		p.capabilities = func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} }
+		for i, c := range []struct {
+			version string
+			want    bool
+		}{{"1-draft1", allowed}, {"1", true}, {"1-draft2", allowed}, {"1", false}} {
+			lease := &siteapi.Lease{Definition: siteapi.Definition{Version: c.version, Digest: fmt.Sprintf("%064d", i)}}
+			if _, err := p.allowLease(&definition.Definition{Name: "code", Version: "1"}, lease); (err == nil) != c.want {
+				t.Errorf("drafts = %v, lease %d: %v", allowed, i, err)
+			}
+		}
+	}
 }

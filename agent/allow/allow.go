@@ -21,6 +21,7 @@ import (
 	"consort/agent/policy"
 	"consort/shared/atomicfile"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/tlsconfig"
 )
 
@@ -66,7 +67,8 @@ func check(ref string, files map[string][]byte) (*definition.Bundle, error) {
 		return nil, fmt.Errorf("this program cannot read the definition %s: %w", ref, err)
 	}
 	d := bundle.Definition
-	if ref != d.Name && ref != d.Name+"@"+d.Version {
+	wanted, _ := ids.SplitDraft(strings.TrimSuffix(ref, "@"+ids.NewestDraft))
+	if wanted != d.Name && wanted != d.Name+"@"+d.Version {
 		return nil, fmt.Errorf("the coordinators sent %s@%s instead of %s", d.Name, d.Version, ref)
 	}
 	return bundle, nil

@@ -122,7 +122,9 @@ func TestCheckNames(t *testing.T) {
 	for name, text := range agenttest.Code(agenttest.Hello) {
 		files[name] = []byte(text)
 	}
-	for ref, ok := range map[string]bool{"code": true, "other": false, "code@9": false} {
+	for ref, ok := range map[string]bool{
+		"code": true, "other": false, "code@9": false, "code@draft": true, "other@draft": false, "code@9-draft1": false,
+	} {
 		if _, err := check(ref, files); (err == nil) != ok {
 			t.Errorf("%s: %v", ref, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"consort/agent/client"
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -73,8 +74,8 @@ func (b *Definitions) get(
 	}
 
 	d := bundle.Definition
-	if bundle.Digest != lease.Definition.Digest || d.Name != lease.Definition.Name ||
-		d.Version != lease.Definition.Version {
+	version, _ := ids.SplitDraft(lease.Definition.Version)
+	if bundle.Digest != lease.Definition.Digest || d.Name != lease.Definition.Name || d.Version != version {
 		return nil, failf(definition.ClassSiteConfig,
 			"the coordinators sent the definition %s %s with digest %s, but the lease is for %s %s with digest %s",
 			d.Name, d.Version, bundle.Digest, lease.Definition.Name, lease.Definition.Version, lease.Definition.Digest)

@@ -60,6 +60,7 @@ type Rule struct {
 	Definition  string          `toml:"definition"`             // name of the definition
 	Digests     []string        `toml:"digest,omitempty"`       // allowed digests: exactly this code, whoever publishes it
 	Versions    []string        `toml:"version,omitempty"`      // allowed versions, or AnyVersion
+	Drafts      bool            `toml:"drafts,omitempty"`       // also drafts with these digests or versions
 	Owners      []string        `toml:"owners,omitempty"`       // allowed owners of jobs; missing: every user
 	MaxCores    int             `toml:"max_cores,omitempty"`    // 0: no limit; in the file, the key is left out
 	MaxMemory   config.Size     `toml:"max_memory,omitempty"`   // 0: no limit
@@ -77,6 +78,7 @@ type Rule struct {
 type Request struct {
 	Definition  string        // name
 	Version     string        // 1 to 3 numbers
+	Draft       bool          // the files are a draft of this version
 	Digest      string        // SHA-256 in lower-case hexadecimal, as computed here from the files that will run
 	Pinned      string        // digest of this version's first request here; empty: this is the first
 	Owner       string        // the job's owner
@@ -91,8 +93,8 @@ type Request struct {
 // Refusal is why a request is refused. It wraps ErrRefused.
 type Refusal struct {
 	Rule int // number of the rule in the file, from 1; 0: no rule is for the definition
-	// Clause is the key of the clause: definition, digest, version, owners, max_cores, max_memory, max_duration,
-	// max_output or fetch.urls.
+	// Clause is the key of the clause: definition, drafts, digest, version, owners, max_cores, max_memory,
+	// max_duration, max_output or fetch.urls.
 	Clause string
 	Why    string // for people
 }
@@ -226,6 +228,7 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 		absent, met bool
 		why         string
 	}{
+		{"drafts", !r.Draft, rule.Drafts, "the rule does not allow drafts"},
 		{"digest", len(rule.Digests) == 0, slices.Contains(rule.Digests, r.Digest), unlisted(r.Digest)},
 		{"version", len(rule.Versions) == 0, rule.allowsVersion(r.Version) && !rule.digestChanged(r), rule.versionRefusal(r)},
 		{"owners", len(rule.Owners) == 0, slices.Contains(rule.Owners, r.Owner), unlisted(r.Owner)},

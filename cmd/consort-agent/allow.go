@@ -13,6 +13,7 @@ import (
 	"consort/agent/allow"
 	"consort/agent/policy"
 	"consort/shared/definition"
+	"consort/shared/ids"
 )
 
 // errNotConfirmed means that the administrator did not answer "yes".
@@ -34,6 +35,7 @@ func allowCommand() *cobra.Command {
 		Long: `Fetch a job definition from the coordinators, show it with all of its files, and
 after your confirmation add a rule to policy.toml. The rule allows exactly these
 files, by their digest, which is computed here. A new version needs a new rule.
+NAME@draft allows the newest draft, and the same files when they are published.
 
 If this account cannot change the policy, the command prints the rule for the
 owner of the file. The agent follows a change within seconds.`,
@@ -76,6 +78,7 @@ func runAllow(cmd *cobra.Command, flags allowFlags, ref string) error {
 		return err
 	}
 	flags.rule.Definition, flags.rule.Digests = bundle.Definition.Name, []string{bundle.Digest}
+	flags.rule.Drafts = ids.IsDraft(ref) || strings.HasSuffix(ref, "@"+ids.NewestDraft)
 	text, err := allow.Text(flags.rule)
 	if err != nil {
 		return err

@@ -80,6 +80,7 @@ type AcceptRule struct {
 	Definition     string   `json:"definition,omitempty"` // its name
 	Digests        []string `json:"digests,omitempty"`
 	Versions       []string `json:"versions,omitempty"` // may contain AnyVersion
+	Drafts         bool     `json:"drafts,omitempty"`   // drafts match only if it is true
 	Owners         []string `json:"owners,omitempty"`
 	MaxCores       int      `json:"maxCores,omitempty"`       // of all nodes together
 	MaxMemoryBytes int64    `json:"maxMemoryBytes,omitempty"` // of all nodes together

@@ -1,0 +1,102 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+	"time"
+
+	"consort/agent/batch"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// tryLogInterval is how often Try looks for new lines of the code.
+const tryLogInterval = 200 * time.Millisecond
+
+// Tried is what an attempt of Try has left.
+type Tried struct {
+	WorkDir  string             `json:"workDir"`
+	Command  []string           `json:"command"`
+	Software []siteapi.Software `json:"software,omitempty"`
+	Outputs  []TriedOutput      `json:"outputs"`
+}
+
+// TriedOutput is a file of a declared output.
+type TriedOutput struct {
+	Name string `json:"name"`
+	Path string `json:"path"`
+	Size int64  `json:"size"`
+}
+
+// Try runs an attempt with the steps of Run that need no coordinators and no journal, and keeps its folder. The cache
+// must have all files of the lease, and the lease the values of secrets. What the code prints is copied to log.
+//
+// The result is nil if the code did not start. The error is a Failure if a job would have failed.
+func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (*Tried, error) {
+	a := &Attempt{
+		rt: rt, lease: lease, dir: folder(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
+	}
+	defer a.deleteSecrets()
+	prepared, err := a.prepare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	prepared(&a.data)
+
+	defer a.leaveBatchJob()
+	if err := a.batchJob().Submit(ctx, func(string) {}); err != nil {
+		return nil, err
+	}
+	end := a.copyLogsUntilEnd(ctx, log)
+	a.data.setEnd(end, a.dir)
+	tried := &Tried{WorkDir: a.dir.work(), Command: a.data.Argv, Software: a.data.Facts.Software}
+	bundle, err := a.loadDefinition(ctx)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return tried, err
+	}
+	return tried, a.checkTried(ctx, end, bundle.Definition, tried)
+}
+
+// checkTried adds the outputs that exist, and decides as checkResult does.
+func (a *Attempt) checkTried(ctx context.Context, end batch.Record, d *definition.Definition, tried *Tried) error {
+	outputs, _, err := a.matchOutputs(d)
+	if err != nil {
+		return err
+	}
+	for _, o := range outputs {
+		tried.Outputs = append(tried.Outputs, TriedOutput{o.name, filepath.Join(a.dir.work(), o.path), o.size})
+	}
+	if err := a.failureOf(end, d); err != nil {
+		return err
+	}
+	_, err = a.findOutputs(ctx)
+	return err
+}
+
+// copyLogsUntilEnd waits for the end of the job. When ctx ends, it cancels the job and still waits.
+func (a *Attempt) copyLogsUntilEnd(ctx context.Context, log io.Writer) batch.Record {
+	job, stop, copied := a.batchJob(), ctx.Done(), map[string]int64{}
+	for {
+		record := job.Verdict().Record
+		for _, name := range []string{stdoutFile, stderrFile} {
+			if f, size, err := a.dir.open(a.dir.metaFile(name)); err == nil { // the wrapper may not have made it yet
+				n, _ := io.Copy(log, io.NewSectionReader(f, copied[name], max(0, size-copied[name])))
+				copied[name] += n
+				f.Close()
+			}
+		}
+		if record.Ended {
+			return record
+		}
+
+		select {
+		case <-a.wake:
+		case <-time.After(tryLogInterval):
+		case <-stop:
+			job.Cancel()
+			stop = nil
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"consort/agent/attempt"
+	"consort/agent/policy"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+)
+
+// TryJob is a job that an author runs on this machine, without coordinators.
+type TryJob struct {
+	Dir    string // absolute path of an empty folder, in which the files of the job stay
+	Bundle *definition.Bundle
+	Values map[string][]string // parameters, resources, and URLs of inputs, as users send them
+	Files  []TryFile
+	Policy *policy.Policy // gives environment, software and allowed URLs; its rules are not used
+	Log    io.Writer      // gets what the code prints
+}
+
+// TryFile is a file for an input.
+type TryFile struct {
+	Input, Name string
+	Content     *io.SectionReader
+}
+
+// Try runs a job as a site with the batch system local does, but without a sandbox: the code is the caller's own. See
+// attempt.Try for the results.
+func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
+	state := filepath.Join(job.Dir, "state")
+	opened := closers{func() error { return os.RemoveAll(state) }}
+	defer func() { err = errors.Join(err, opened.closeAll()) }()
+
+	cfg := Config{Site: "local", State: state, Work: job.Dir, Batch: Batch{System: systemLocal, Sandbox: SandboxNone}}
+	a := &Agent{cfg: cfg.withDefaults()}
+	a.logger = a.cfg.Logger
+	a.rt = a.newRuntime()
+	a.rt.Dir, a.rt.SlotFreed = job.Dir, func() {}
+	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
+		return permissionOf(job.Policy, d), nil
+	}
+	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
+		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	lease, err := job.lease(a.rt.Cache)
+	if err != nil {
+		return nil, err
+	}
+
+	// A small machine can try a code that asks for a large node.
+	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = lease.Resources.TotalCores(), lease.Resources.MemoryBytes
+	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(lease.Resources.TotalTasks())}
+	if err := a.openBatch(filepath.Join(state, "batch"), &opened); err != nil {
+		return nil, err
+	}
+	a.rt.Batch = a.batch
+
+	var tracker sync.WaitGroup
+	defer tracker.Wait()
+	tracking, stop := context.WithCancel(context.WithoutCancel(ctx)) // after ctx, it must still end the code
+	defer stop()
+	tracker.Go(func() { a.batch.Run(tracking) })
+	return attempt.Try(ctx, a.rt, *lease, job.Log)
+}
+
+// lease checks the job as the coordinators do, and puts its files into the cache.
+func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
+	d := job.Bundle.Definition
+	values, wrongValues := d.Check(job.Values, true)
+	inputs, wrongInputs := d.CheckInputs(job.references(), true)
+	resources, wrongResources := d.Resources(job.Values)
+	var problems []error
+	for _, p := range slices.Concat(wrongValues, wrongInputs, wrongResources) {
+		problems = append(problems, p)
+	}
+	if len(problems) > 0 {
+		return nil, errors.Join(problems...)
+	}
+
+	l := &siteapi.Lease{
+		Job: ids.NewJob(time.Now()), Epoch: 1, Created: time.Now(), Resources: siteapi.Resources(resources),
+		Definition:      siteapi.Definition{Name: d.Name, Version: d.Version, Digest: job.Bundle.Digest},
+		RunLimitSeconds: int64(d.Duration.Default.Std().Seconds()),
+	}
+	for v := range values.All() {
+		if !v.Default {
+			l.Parameters = append(l.Parameters, siteapi.Parameter{Name: v.Name, Values: v.Values})
+		}
+	}
+	for _, f := range job.Bundle.Files {
+		if _, _, err := addToCache(cache, bytes.NewReader(f.Data)); err != nil {
+			return nil, err
+		}
+		l.Definition.Files = append(l.Definition.Files, siteapi.File{Path: f.Path, SHA256: f.SHA256, Size: f.Size})
+	}
+	for _, in := range inputs {
+		for _, ref := range in.References {
+			file, err := job.input(cache, in.Name, ref)
+			if err != nil {
+				return nil, fmt.Errorf("input %s: %w", in.Name, err)
+			}
+			l.Inputs = append(l.Inputs, file)
+		}
+	}
+	return l, nil
+}
+
+// references returns what the job names as files of each input. A file of this machine is named by its index.
+func (job *TryJob) references() map[string][]definition.Reference {
+	all := map[string][]definition.Reference{}
+	for _, name := range slices.Sorted(maps.Keys(job.Values)) {
+		if job.Bundle.Definition.Input(name) == nil {
+			continue
+		}
+		for _, text := range job.Values[name] {
+			all[name] = append(all[name], definition.ParseReference(text))
+		}
+	}
+	for i, f := range job.Files {
+		ref := definition.Reference{Kind: definition.FromUpload, Ref: strconv.Itoa(i), Size: f.Content.Size()}
+		all[f.Input] = append(all[f.Input], ref)
+	}
+	return all
+}
+
+func (job *TryJob) input(cache *staging.Cache, name string, ref definition.Reference) (in siteapi.Input, err error) {
+	in.Name = name
+	switch ref.Kind {
+	case definition.FromURL:
+		in.URL, in.FileName = ref.Ref, filepath.Base(ref.Ref)
+	case definition.FromUpload:
+		i, _ := strconv.Atoi(ref.Ref) // made by references
+		in.FileName = job.Files[i].Name
+		in.SHA256, in.Size, err = addToCache(cache, job.Files[i].Content)
+	default:
+		err = fmt.Errorf("%.100q needs a server; give a file or a URL", ref.Ref)
+	}
+	return in, err
+}
+
+func addToCache(cache *staging.Cache, r io.Reader) (sha string, size int64, err error) {
+	return cache.Add(func(w io.Writer) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
+}
