@@ -365,3 +365,6 @@ func (s *Server) Addresses() Addresses {
 
 // DefinitionErrors returns the errors of job definitions that were not published at the start, with file, line and key.
 func (s *Server) DefinitionErrors() []string { return s.definitions.LoadErrors() }
+
+// DefinitionsVersion returns a number that changes when a definition is published or changed.
+func (s *Server) DefinitionsVersion() uint64 { return s.state.DefinitionsVersion() }

@@ -65,6 +65,10 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/jobs/:id/links"}:            {`{"days":9}`},
 	{"PATCH", "/api/v1/jobs/:id/sharing"}:         {`{"addUsers":["alice","bob"]}`},
 	{"DELETE", "/api/v1/jobs/:id/links/:link"}:    {""},
+	{"POST", "/api/v1/definitions"}:               {"{}"}, // TestAuthorsOwnTheirCodes sends files
+	{"PUT", "/api/v1/definitions/:name/status"}:   {`{"status":"withdrawn","reason":"stolen"}`},
+	{"POST", "/publish"}:                          {"base=MARK-code"},
+	{"POST", "/publish/:code/status"}:             {"status=withdrawn&reason=stolen"},
 	{"POST", "/account/keep"}:                     {"job=JOB"},
 	{"POST", "/account/revoke"}:                   {"token=TOKEN"},
 	{"POST", "/account/tokens"}:                   {"name=mine&scope=all&days=0"}, // refused: a new token of the caller is a change, too
@@ -132,7 +136,9 @@ func (w *privacy) snapshot() string {
 			read("/jobs/" + id)
 		}
 	}
-	for _, path := range []string{"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions"} {
+	for _, path := range []string{
+		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions",
+	} {
 		read(path)
 	}
 	return all.String()

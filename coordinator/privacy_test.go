@@ -222,9 +222,9 @@ func (w *privacy) collect(o *owner) {
 		o.values["local"] = append(o.values["local"], url.PathEscape(local))
 		o.queries = append(o.queries, "id="+url.QueryEscape(n))
 	}
-	o.queries = append(o.queries, "", "q="+o.mark(), "owner="+o.name, "user="+o.name, "code="+o.privateCode(),
+	o.queries = append(o.queries, "", "q="+o.mark(), "owner="+o.name, "user="+o.name, "search="+o.mark(),
 		"site=paris", "phase=failed", "a="+o.jobs[0]+"&b="+o.jobs[1], "job="+o.jobs[0], "do=delete&job="+o.jobs[0],
-		"definition="+o.privateCode(),
+		"definition="+o.privateCode(), "label=*&input=*&param=text="+o.text("parameter"),
 		"parameter=text&value="+o.text("parameter"), "all=true", "SITE=paris", "key="+o.jobs[0])
 }
 

@@ -14,6 +14,7 @@ import (
 	apisites "consort/coordinator/api/sites"
 	"consort/coordinator/api/uws"
 	"consort/coordinator/api/web"
+	"consort/coordinator/api/web/authorpage"
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/auth"
@@ -86,7 +87,11 @@ func (s *Server) pages(guard *auth.Guard) ([]api.RouteGroup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("page of a job: %w", err)
 	}
-	return []api.RouteGroup{lists, form, job}, nil // lists is first: its /jobs/live also matches /jobs/:id
+	authors, err := authorpage.New(s.definitions, s.scheduler)
+	if err != nil {
+		return nil, fmt.Errorf("pages for authors: %w", err)
+	}
+	return []api.RouteGroup{lists, form, job, authors}, nil // lists is first: its /jobs/live also matches /jobs/:id
 }
 
 // openID returns the provider at which users can log in, nil if there is none.

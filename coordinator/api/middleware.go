@@ -226,7 +226,8 @@ func (s *Server) authenticate(c *fiber.Ctx) error {
 			auth.ErrUnauthenticated)
 	}
 	p.Client, p.Link = request.Client(c), page.Link(c)
-	request.GetInfo(c).Principal = p
+	info := request.GetInfo(c)
+	info.Principal, info.IsAuthor = p, s.cfg.Guard.Allow(p, auth.UploadDefinition, auth.Cluster) == nil
 	if !p.Anonymous {
 		c.Set("X-Vo-Authenticated", p.Name)
 	}

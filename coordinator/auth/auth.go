@@ -101,6 +101,8 @@ type Config struct {
 	Anonymous bool
 	// AnonymousOperator allows anonymous callers everything. It is only for one person's own machine (consort dev).
 	AnonymousOperator bool
+	// AnonymousAuthor lets such an operator also upload definitions, and so run any program at sites that trust authors.
+	AnonymousAuthor bool
 }
 
 // Guard authenticates callers and decides what they may do. It follows the accounts in the state without a restart.

@@ -2,10 +2,12 @@ package auth
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/ids"
 )
 
 // Action is something that needs a right.
@@ -24,7 +26,10 @@ const (
 	RetractAny                     // Cluster: retract files that no job of the user made or uploaded
 	ReadDefinition                 // Definition
 	ReadUse                        // Definition: what its jobs asked for and used, those of all owners
-	ManageDefinition               // Definition: choose who may use it, close it
+	ManageDefinition               // Definition: publish and withdraw versions, choose who may use it, close it
+	ReadDrafts                     // Definition: see its drafts, and so run them
+	UploadDefinition               // Cluster: send any definition at all
+	AddDefinition                  // Cluster: publish a definition with a new name
 	ReadSites                      // Cluster
 	ManageSite                     // Site: add, revoke or drain it, give it a new key, choose who may use it
 	UseSite                        // Site: whether jobs of the principal may run there
@@ -43,11 +48,11 @@ const (
 var scopes = map[string][]Action{
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster,
+		ReadCluster, ReadDrafts,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, ReadDrafts, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -89,6 +94,9 @@ func User(name string) Object { return Object{kind: userObject, name: name} }
 // Allow decides whether p may do something with an object. It returns nil, ErrUnauthenticated or ErrForbidden. The
 // rights of a user are those in the state now, not those at the time of the login.
 func (g *Guard) Allow(p Principal, a Action, o Object) error {
+	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
+		return ErrForbidden
+	}
 	if p.Unrestricted || g.isInScope(p, a) && g.hasRight(p, a, o) {
 		return nil
 	}
@@ -96,6 +104,15 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 		return ErrUnauthenticated
 	}
 	return ErrForbidden
+}
+
+// MayReadVersion reports whether p may see a version of a definition. Only authors see drafts.
+func (g *Guard) MayReadVersion(p Principal, name, version string) bool {
+	action := ReadDefinition
+	if ids.IsDraft(version) {
+		action = ReadDrafts
+	}
+	return g.Allow(p, action, Definition(name)) == nil
 }
 
 // isInScope reports whether the token of the request can be used for an action. It cannot after it was revoked, also in
@@ -145,7 +162,11 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return (p.Anonymous || user != nil) && g.isListed(p, user, o)
 	case ReadUse:
 		return auditor || user.has(state.RoleAuthor+o.name)
-	case ManageDefinition:
+	case UploadDefinition:
+		return user != nil && slices.ContainsFunc(user.Roles, isAuthorRole)
+	case AddDefinition:
+		return user.has(state.RoleNewAuthor)
+	case ManageDefinition, ReadDrafts:
 		return user.has(state.RoleAuthor + o.name)
 	case ManageSite:
 		return user.has(state.RoleSiteAdmin + o.name)
@@ -155,6 +176,10 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return user != nil && user.Name == o.name
 	}
 	return false // ManageAccounts, RetractAny, PutJobFirst: only operators
+}
+
+func isAuthorRole(role string) bool {
+	return role == state.RoleNewAuthor || strings.HasPrefix(role, state.RoleAuthor)
 }
 
 // account is a user who is not disabled; nil for anonymous callers and unknown users.

@@ -135,13 +135,13 @@ func decision(err error) string {
 
 // TestScopes checks what an operator can do with a token of each scope, and after it was revoked.
 func TestScopes(t *testing.T) {
-	reading := []auth.Action{auth.ReadJob, auth.ReadSources, auth.ReadPlace, auth.ReadUse,
+	reading := []auth.Action{auth.ReadJob, auth.ReadSources, auth.ReadPlace, auth.ReadUse, auth.ReadDrafts,
 		auth.ListJobs, auth.ListAllJobs, auth.ReadDefinition, auth.ReadSites, auth.ReadAccounts, auth.ReadAudit}
 	jobs := append(slices.Clone(reading), auth.CreateJob, auth.ChangeJob, auth.ShareJob, auth.RetractAny)
 	for scope, allowed := range map[string][]auth.Action{
 		state.ScopeRead: reading, state.ScopeJobs: jobs,
 		state.ScopeAll: append(slices.Clone(jobs), auth.ManageSite, auth.UseSite, auth.ManageDefinition, auth.ManageAccounts,
-			auth.ManageTokens, auth.SetWebhook, auth.PutJobFirst),
+			auth.ManageTokens, auth.SetWebhook, auth.PutJobFirst, auth.UploadDefinition, auth.AddDefinition),
 	} {
 		accounts := state.NewAccounts(&state.User{Name: "root", Roles: []string{state.RoleOperator}},
 			token("root", "secret", func(t *state.Token) { t.Scope = scope }))

@@ -110,6 +110,55 @@ func (Result_Code) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{1, 0}
 }
 
+type SetDefinitionStatus_Status int32
+
+const (
+	SetDefinitionStatus_ACTIVE     SetDefinitionStatus_Status = 0
+	SetDefinitionStatus_DEPRECATED SetDefinitionStatus_Status = 1 // users are warned
+	SetDefinitionStatus_WITHDRAWN  SetDefinitionStatus_Status = 2 // it accepts no new jobs
+)
+
+// Enum value maps for SetDefinitionStatus_Status.
+var (
+	SetDefinitionStatus_Status_name = map[int32]string{
+		0: "ACTIVE",
+		1: "DEPRECATED",
+		2: "WITHDRAWN",
+	}
+	SetDefinitionStatus_Status_value = map[string]int32{
+		"ACTIVE":     0,
+		"DEPRECATED": 1,
+		"WITHDRAWN":  2,
+	}
+)
+
+func (x SetDefinitionStatus_Status) Enum() *SetDefinitionStatus_Status {
+	p := new(SetDefinitionStatus_Status)
+	*p = x
+	return p
+}
+
+func (x SetDefinitionStatus_Status) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SetDefinitionStatus_Status) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+}
+
+func (SetDefinitionStatus_Status) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[1]
+}
+
+func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SetDefinitionStatus_Status.Descriptor instead.
+func (SetDefinitionStatus_Status) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13, 0}
+}
+
 type Input_Source int32
 
 const (
@@ -146,11 +195,11 @@ func (x Input_Source) String() string {
 }
 
 func (Input_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
 }
 
 func (Input_Source) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[1]
+	return &file_coordinator_command_command_proto_enumTypes[2]
 }
 
 func (x Input_Source) Number() protoreflect.EnumNumber {
@@ -159,7 +208,7 @@ func (x Input_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Input_Source.Descriptor instead.
 func (Input_Source) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type SetAccess_Kind int32
@@ -192,11 +241,11 @@ func (x SetAccess_Kind) String() string {
 }
 
 func (SetAccess_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[3].Descriptor()
 }
 
 func (SetAccess_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[2]
+	return &file_coordinator_command_command_proto_enumTypes[3]
 }
 
 func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
@@ -205,7 +254,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -235,6 +284,7 @@ type Command struct {
 	//	*Command_MarkState
 	//	*Command_RecordComparison
 	//	*Command_PublishDefinition
+	//	*Command_SetDefinitionStatus
 	//	*Command_CreateJob
 	//	*Command_UpdateJob
 	//	*Command_RunJob
@@ -438,6 +488,15 @@ func (x *Command) GetPublishDefinition() *PublishDefinition {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PublishDefinition); ok {
 			return x.PublishDefinition
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetDefinitionStatus() *SetDefinitionStatus {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetDefinitionStatus); ok {
+			return x.SetDefinitionStatus
 		}
 	}
 	return nil
@@ -856,6 +915,10 @@ type Command_PublishDefinition struct {
 	PublishDefinition *PublishDefinition `protobuf:"bytes,20,opt,name=publish_definition,json=publishDefinition,proto3,oneof"`
 }
 
+type Command_SetDefinitionStatus struct {
+	SetDefinitionStatus *SetDefinitionStatus `protobuf:"bytes,21,opt,name=set_definition_status,json=setDefinitionStatus,proto3,oneof"`
+}
+
 type Command_CreateJob struct {
 	CreateJob *CreateJob `protobuf:"bytes,30,opt,name=create_job,json=createJob,proto3,oneof"`
 }
@@ -1039,6 +1102,8 @@ func (*Command_MarkState) isCommand_Body() {}
 func (*Command_RecordComparison) isCommand_Body() {}
 
 func (*Command_PublishDefinition) isCommand_Body() {}
+
+func (*Command_SetDefinitionStatus) isCommand_Body() {}
 
 func (*Command_CreateJob) isCommand_Body() {}
 
@@ -1830,6 +1895,8 @@ type PublishDefinition struct {
 	// Default values of parameters that are not secret; at most 1,000. They are copied from the definition, so that
 	// applying a command does not need its files.
 	Defaults      []*Parameter `protobuf:"bytes,7,rep,name=defaults,proto3" json:"defaults,omitempty"`
+	Draft         bool         `protobuf:"varint,8,opt,name=draft,proto3" json:"draft,omitempty"` // store it as the next draft; its version gets the number of the draft
+	Claim         bool         `protobuf:"varint,9,opt,name=claim,proto3" json:"claim,omitempty"` // the name must be new, and the principal becomes its author
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1913,6 +1980,89 @@ func (x *PublishDefinition) GetDefaults() []*Parameter {
 	return nil
 }
 
+func (x *PublishDefinition) GetDraft() bool {
+	if x != nil {
+		return x.Draft
+	}
+	return false
+}
+
+func (x *PublishDefinition) GetClaim() bool {
+	if x != nil {
+		return x.Claim
+	}
+	return false
+}
+
+// SetDefinitionStatus deprecates or withdraws one version of a definition, or undoes that.
+type SetDefinitionStatus struct {
+	state         protoimpl.MessageState     `protogen:"open.v1"`
+	Name          string                     `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                     `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Status        SetDefinitionStatus_Status `protobuf:"varint,3,opt,name=status,proto3,enum=consort.command.v1.SetDefinitionStatus_Status" json:"status,omitempty"`
+	Reason        string                     `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // for users; at most 500 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDefinitionStatus) Reset() {
+	*x = SetDefinitionStatus{}
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDefinitionStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDefinitionStatus) ProtoMessage() {}
+
+func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDefinitionStatus.ProtoReflect.Descriptor instead.
+func (*SetDefinitionStatus) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetDefinitionStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetDefinitionStatus) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *SetDefinitionStatus) GetStatus() SetDefinitionStatus_Status {
+	if x != nil {
+		return x.Status
+	}
+	return SetDefinitionStatus_ACTIVE
+}
+
+func (x *SetDefinitionStatus) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Parameter holds the values a user gave for one parameter, under its declared name.
 type Parameter struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1927,7 +2077,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2089,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2102,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Parameter) GetName() string {
@@ -2010,7 +2160,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2172,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2185,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Input) GetName() string {
@@ -2132,7 +2282,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2144,7 +2294,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2157,7 +2307,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -2228,7 +2378,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2390,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2403,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -2288,7 +2438,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2450,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2463,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -2361,7 +2511,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2523,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2536,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateJob) GetId() string {
@@ -2551,7 +2701,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2563,7 +2713,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2576,7 +2726,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -2674,7 +2824,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2836,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2849,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RunJob) GetId() string {
@@ -2722,7 +2872,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2734,7 +2884,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2747,7 +2897,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AbortJob) GetId() string {
@@ -2781,7 +2931,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2943,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2956,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -2828,7 +2978,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2990,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +3003,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -2882,7 +3032,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2894,7 +3044,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2907,7 +3057,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Purge) GetIds() []string {
@@ -2939,7 +3089,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2951,7 +3101,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2964,7 +3114,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -3006,7 +3156,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3168,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3181,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Lease) GetJob() string {
@@ -3063,7 +3213,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3075,7 +3225,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3088,7 +3238,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -3138,7 +3288,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3150,7 +3300,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3163,7 +3313,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -3200,7 +3350,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3362,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3375,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogFile) GetName() string {
@@ -3273,7 +3423,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +3435,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +3448,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -3369,7 +3519,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3531,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3544,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -3429,7 +3579,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3441,7 +3591,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3454,7 +3604,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Software) GetName() string {
@@ -3483,7 +3633,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3495,7 +3645,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3508,7 +3658,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Config) GetName() string {
@@ -3559,7 +3709,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3721,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3734,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -3727,7 +3877,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3889,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3902,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -3804,7 +3954,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +3966,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +3979,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *File) GetOutput() string {
@@ -3881,7 +4031,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +4043,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +4056,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -3960,7 +4110,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3972,7 +4122,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3985,7 +4135,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Output) GetId() string {
@@ -4053,7 +4203,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +4215,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +4228,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Commit) GetJob() string {
@@ -4145,7 +4295,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4307,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4320,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -4255,7 +4405,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4267,7 +4417,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4280,7 +4430,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -4319,7 +4469,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4331,7 +4481,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4344,7 +4494,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -4403,7 +4553,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4415,7 +4565,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4428,7 +4578,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AddSite) GetName() string {
@@ -4471,7 +4621,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4483,7 +4633,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4496,7 +4646,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -4530,7 +4680,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4692,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4705,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -4576,7 +4726,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4588,7 +4738,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +4751,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -4629,7 +4779,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4791,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +4804,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -4687,7 +4837,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4849,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4862,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Retract) GetEntity() string {
@@ -4753,7 +4903,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4765,7 +4915,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4778,7 +4928,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -4798,7 +4948,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4810,7 +4960,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4823,7 +4973,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Names) GetNames() []string {
@@ -4852,7 +5002,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +5014,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +5027,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SaveUser) GetName() string {
@@ -4958,7 +5108,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4970,7 +5120,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +5133,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -5036,7 +5186,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5048,7 +5198,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5061,7 +5211,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -5125,7 +5275,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5287,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5300,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddToken) GetId() string {
@@ -5227,7 +5377,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5239,7 +5389,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5252,7 +5402,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -5282,7 +5432,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5444,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5457,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -5351,7 +5501,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5363,7 +5513,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5376,7 +5526,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -5418,7 +5568,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5430,7 +5580,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5443,7 +5593,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -5472,7 +5622,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5484,7 +5634,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5497,7 +5647,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -5534,7 +5684,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5696,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5709,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -5606,7 +5756,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5768,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5781,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StartSession) GetId() string {
@@ -5694,7 +5844,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5706,7 +5856,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5719,7 +5869,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -5747,7 +5897,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +5909,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +5922,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -5794,7 +5944,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +5956,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +5969,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -5854,7 +6004,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +6016,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +6029,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Notice) GetJob() string {
@@ -5909,7 +6059,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5921,7 +6071,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5934,7 +6084,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -5972,7 +6122,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5984,7 +6134,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5997,7 +6147,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShareJob) GetId() string {
@@ -6048,7 +6198,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6210,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6223,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AddLink) GetJob() string {
@@ -6115,7 +6265,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6277,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6290,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -6171,7 +6321,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6333,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6346,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -6238,7 +6388,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6250,7 +6400,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6263,7 +6413,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PutFirst) GetId() string {
@@ -6284,7 +6434,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x98\x1c\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xf7\x1c\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -6307,7 +6457,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"mark_state\x18\x11 \x01(\v2\x1d.consort.command.v1.MarkStateH\x00R\tmarkState\x12M\n" +
 	"\x11record_comparison\x18\x12 \x01(\v2\x1e.consort.command.v1.ComparisonH\x00R\x10recordComparison\x12V\n" +
-	"\x12publish_definition\x18\x14 \x01(\v2%.consort.command.v1.PublishDefinitionH\x00R\x11publishDefinition\x12>\n" +
+	"\x12publish_definition\x18\x14 \x01(\v2%.consort.command.v1.PublishDefinitionH\x00R\x11publishDefinition\x12]\n" +
+	"\x15set_definition_status\x18\x15 \x01(\v2'.consort.command.v1.SetDefinitionStatusH\x00R\x13setDefinitionStatus\x12>\n" +
 	"\n" +
 	"create_job\x18\x1e \x01(\v2\x1d.consort.command.v1.CreateJobH\x00R\tcreateJob\x12>\n" +
 	"\n" +
@@ -6434,7 +6585,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xfa\x01\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xa6\x02\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -6442,7 +6593,20 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05files\x18\x04 \x03(\v2\x1e.consort.command.v1.BundleFileR\x05files\x12\x18\n" +
 	"\aaliases\x18\x05 \x03(\tR\aaliases\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x129\n" +
-	"\bdefaults\x18\a \x03(\v2\x1d.consort.command.v1.ParameterR\bdefaults\"{\n" +
+	"\bdefaults\x18\a \x03(\v2\x1d.consort.command.v1.ParameterR\bdefaults\x12\x14\n" +
+	"\x05draft\x18\b \x01(\bR\x05draft\x12\x14\n" +
+	"\x05claim\x18\t \x01(\bR\x05claim\"\xd8\x01\n" +
+	"\x13SetDefinitionStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
+	"\x06status\x18\x03 \x01(\x0e2..consort.command.v1.SetDefinitionStatus.StatusR\x06status\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"3\n" +
+	"\x06Status\x12\n" +
+	"\n" +
+	"\x06ACTIVE\x10\x00\x12\x0e\n" +
+	"\n" +
+	"DEPRECATED\x10\x01\x12\r\n" +
+	"\tWITHDRAWN\x10\x02\"{\n" +
 	"\tParameter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
@@ -6852,179 +7016,183 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_coordinator_command_command_proto_goTypes = []any{
-	(Result_Code)(0),          // 0: consort.command.v1.Result.Code
-	(Input_Source)(0),         // 1: consort.command.v1.Input.Source
-	(SetAccess_Kind)(0),       // 2: consort.command.v1.SetAccess.Kind
-	(*Command)(nil),           // 3: consort.command.v1.Command
-	(*Result)(nil),            // 4: consort.command.v1.Result
-	(*LeaderStarted)(nil),     // 5: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),     // 6: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),      // 7: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),        // 8: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),         // 9: consort.command.v1.AdmitNode
-	(*Node)(nil),              // 10: consort.command.v1.Node
-	(*RemoveNode)(nil),        // 11: consort.command.v1.RemoveNode
-	(*MarkState)(nil),         // 12: consort.command.v1.MarkState
-	(*Comparison)(nil),        // 13: consort.command.v1.Comparison
-	(*BundleFile)(nil),        // 14: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil), // 15: consort.command.v1.PublishDefinition
-	(*Parameter)(nil),         // 16: consort.command.v1.Parameter
-	(*Input)(nil),             // 17: consort.command.v1.Input
-	(*Resources)(nil),         // 18: consort.command.v1.Resources
-	(*Retry)(nil),             // 19: consort.command.v1.Retry
-	(*SiteChoice)(nil),        // 20: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),         // 21: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),         // 22: consort.command.v1.UpdateJob
-	(*RunJob)(nil),            // 23: consort.command.v1.RunJob
-	(*AbortJob)(nil),          // 24: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),        // 25: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),       // 26: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),             // 27: consort.command.v1.Purge
-	(*GrantLeases)(nil),       // 28: consort.command.v1.GrantLeases
-	(*Lease)(nil),             // 29: consort.command.v1.Lease
-	(*ReturnLease)(nil),       // 30: consort.command.v1.ReturnLease
-	(*Usage)(nil),             // 31: consort.command.v1.Usage
-	(*LogFile)(nil),           // 32: consort.command.v1.LogFile
-	(*Transfer)(nil),          // 33: consort.command.v1.Transfer
-	(*Fragment)(nil),          // 34: consort.command.v1.Fragment
-	(*Software)(nil),          // 35: consort.command.v1.Software
-	(*Config)(nil),            // 36: consort.command.v1.Config
-	(*Facts)(nil),             // 37: consort.command.v1.Facts
-	(*ReportAttempt)(nil),     // 38: consort.command.v1.ReportAttempt
-	(*File)(nil),              // 39: consort.command.v1.File
-	(*StageManifest)(nil),     // 40: consort.command.v1.StageManifest
-	(*Output)(nil),            // 41: consort.command.v1.Output
-	(*Commit)(nil),            // 42: consort.command.v1.Commit
-	(*FailAttempt)(nil),       // 43: consort.command.v1.FailAttempt
-	(*Manifest)(nil),          // 44: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),      // 45: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),           // 46: consort.command.v1.AddSite
-	(*EnrolSite)(nil),         // 47: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),        // 48: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),     // 49: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),    // 50: consort.command.v1.ExpireRequests
-	(*Retract)(nil),           // 51: consort.command.v1.Retract
-	(*MarkSeen)(nil),          // 52: consort.command.v1.MarkSeen
-	(*Names)(nil),             // 53: consort.command.v1.Names
-	(*SaveUser)(nil),          // 54: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),     // 55: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),         // 56: consort.command.v1.SaveGroup
-	(*AddToken)(nil),          // 57: consort.command.v1.AddToken
-	(*RevokeToken)(nil),       // 58: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),         // 59: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),       // 60: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),       // 61: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),        // 62: consort.command.v1.InviteUser
-	(*SetPassword)(nil),       // 63: consort.command.v1.SetPassword
-	(*StartSession)(nil),      // 64: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),    // 65: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),       // 66: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),      // 67: consort.command.v1.MarkNotified
-	(*Notice)(nil),            // 68: consort.command.v1.Notice
-	(*SetWebhook)(nil),        // 69: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),          // 70: consort.command.v1.ShareJob
-	(*AddLink)(nil),           // 71: consort.command.v1.AddLink
-	(*RevokeLink)(nil),        // 72: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),         // 73: consort.command.v1.SetClosed
-	(*PutFirst)(nil),          // 74: consort.command.v1.PutFirst
+	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
+	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
+	(Input_Source)(0),               // 2: consort.command.v1.Input.Source
+	(SetAccess_Kind)(0),             // 3: consort.command.v1.SetAccess.Kind
+	(*Command)(nil),                 // 4: consort.command.v1.Command
+	(*Result)(nil),                  // 5: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 6: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 7: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 8: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 9: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 10: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 11: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 12: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 13: consort.command.v1.MarkState
+	(*Comparison)(nil),              // 14: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 15: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 16: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 17: consort.command.v1.SetDefinitionStatus
+	(*Parameter)(nil),               // 18: consort.command.v1.Parameter
+	(*Input)(nil),                   // 19: consort.command.v1.Input
+	(*Resources)(nil),               // 20: consort.command.v1.Resources
+	(*Retry)(nil),                   // 21: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 22: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 23: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 24: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 25: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 26: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 27: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 28: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 29: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 30: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 31: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 32: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 33: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 34: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 35: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 36: consort.command.v1.Fragment
+	(*Software)(nil),                // 37: consort.command.v1.Software
+	(*Config)(nil),                  // 38: consort.command.v1.Config
+	(*Facts)(nil),                   // 39: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 40: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 41: consort.command.v1.File
+	(*StageManifest)(nil),           // 42: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 43: consort.command.v1.Output
+	(*Commit)(nil),                  // 44: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 45: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 46: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 47: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 48: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 49: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 50: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 51: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 52: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 53: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 54: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 55: consort.command.v1.Names
+	(*SaveUser)(nil),                // 56: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 57: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 58: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 59: consort.command.v1.AddToken
+	(*RevokeToken)(nil),             // 60: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 61: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 62: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 63: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 64: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 65: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 66: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 67: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 68: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 69: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 70: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 71: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 72: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 73: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 74: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 75: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 76: consort.command.v1.PutFirst
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	5,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	6,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	8,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	9,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	10, // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	11, // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	7,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	12, // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	13, // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	15, // 9: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	21, // 10: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	22, // 11: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	23, // 12: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	24, // 13: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	25, // 14: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	26, // 15: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	27, // 16: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	28, // 17: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	38, // 18: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	40, // 19: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	42, // 20: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	43, // 21: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	45, // 22: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	30, // 23: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	46, // 24: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	47, // 25: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	48, // 26: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	49, // 27: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	50, // 28: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	51, // 29: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	52, // 30: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	54, // 31: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	55, // 32: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	56, // 33: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	57, // 34: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	58, // 35: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	59, // 36: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	63, // 37: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	64, // 38: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	65, // 39: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	62, // 40: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	70, // 41: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	71, // 42: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	72, // 43: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	60, // 44: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	61, // 45: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	66, // 46: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	67, // 47: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	69, // 48: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	73, // 49: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	74, // 50: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	0,  // 51: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	7,  // 52: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	14, // 53: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	16, // 54: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,  // 55: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	16, // 56: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	17, // 57: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	18, // 58: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	19, // 59: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	20, // 60: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	16, // 61: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	17, // 62: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	18, // 63: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	20, // 64: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	29, // 65: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	31, // 66: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	32, // 67: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	33, // 68: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	35, // 69: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	36, // 70: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	37, // 71: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	39, // 72: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	44, // 73: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	37, // 74: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	34, // 75: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	37, // 76: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	34, // 77: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	44, // 78: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	41, // 79: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	37, // 80: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	34, // 81: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	44, // 82: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	53, // 83: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	53, // 84: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	2,  // 85: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	68, // 86: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	2,  // 87: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	6,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	7,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	9,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	10, // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	11, // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	12, // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	8,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	13, // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	14, // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	16, // 9: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	17, // 10: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	23, // 11: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	24, // 12: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	25, // 13: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	26, // 14: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	27, // 15: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	28, // 16: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	29, // 17: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	30, // 18: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	40, // 19: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	42, // 20: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	44, // 21: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	45, // 22: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	47, // 23: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	32, // 24: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	48, // 25: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	49, // 26: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	50, // 27: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	51, // 28: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	52, // 29: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	53, // 30: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	54, // 31: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	56, // 32: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	57, // 33: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	58, // 34: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	59, // 35: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	60, // 36: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	61, // 37: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	65, // 38: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	66, // 39: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	67, // 40: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	64, // 41: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	72, // 42: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	73, // 43: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	74, // 44: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	62, // 45: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	63, // 46: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	68, // 47: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	69, // 48: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	71, // 49: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	75, // 50: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	76, // 51: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	0,  // 52: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	8,  // 53: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	15, // 54: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	18, // 55: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,  // 56: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,  // 57: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	18, // 58: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	19, // 59: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	20, // 60: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	21, // 61: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	22, // 62: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	18, // 63: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	19, // 64: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	20, // 65: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	22, // 66: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	31, // 67: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	33, // 68: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	34, // 69: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	35, // 70: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	37, // 71: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	38, // 72: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	39, // 73: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	41, // 74: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	46, // 75: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	39, // 76: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	36, // 77: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	39, // 78: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	36, // 79: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	46, // 80: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	43, // 81: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	39, // 82: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	36, // 83: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	46, // 84: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	55, // 85: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	55, // 86: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,  // 87: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	70, // 88: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,  // 89: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	90, // [90:90] is the sub-list for method output_type
+	90, // [90:90] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -7043,6 +7211,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_MarkState)(nil),
 		(*Command_RecordComparison)(nil),
 		(*Command_PublishDefinition)(nil),
+		(*Command_SetDefinitionStatus)(nil),
 		(*Command_CreateJob)(nil),
 		(*Command_UpdateJob)(nil),
 		(*Command_RunJob)(nil),
@@ -7085,17 +7254,17 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_SetClosed)(nil),
 		(*Command_PutFirst)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[19].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[51].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[20].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[54].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   72,
+			NumEnums:      4,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

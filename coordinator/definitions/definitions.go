@@ -53,7 +53,7 @@ type Service struct {
 	guard *auth.Guard
 
 	mu           sync.Mutex
-	parsed       map[string]*definition.Definition // by digest
+	parsed       map[string]*definition.Definition // by name@version
 	cache        map[string]*Published             // results of Get, by its argument
 	cacheVersion uint64                            // version of the definitions in the state when the cache was filled
 	loadErrors   []string
@@ -67,11 +67,14 @@ func New(log command.Log, st State, files Files, guard *auth.Guard) *Service {
 // Publish publishes a version of a definition. If it is published already with the same files, nothing changes. Publish
 // fails with ErrRefused if the version exists with other files, or if another definition has the name.
 func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error {
-	d := bundle.Definition
-	body := &command.PublishDefinition{
-		Name: d.Name, Version: d.Version, Digest: bundle.Digest, Aliases: d.Aliases, Title: d.Title,
-		Defaults: defaultValues(d),
-	}
+	return s.publish(ctx, command.New(command.PrincipalLeader, new(command.PublishDefinition)), bundle)
+}
+
+// publish stores the files of a bundle, describes it in the PublishDefinition of c, and proposes c.
+func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle) error {
+	d, body := bundle.Definition, c.GetPublishDefinition()
+	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
+	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
 	for _, f := range bundle.Files {
 		if err := s.store(ctx, f.SHA256, f.Data); err != nil {
 			return fmt.Errorf("store %s of %s: %w", f.Path, d.Name, err)
@@ -79,7 +82,7 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error 
 		body.Files = append(body.Files, &command.BundleFile{Path: f.Path, Sha256: f.SHA256, Size: f.Size})
 	}
 
-	result, err := s.log.Propose(ctx, command.New(command.PrincipalLeader, body))
+	result, err := s.log.Propose(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -146,7 +149,7 @@ func (s *Service) Problems(p auth.Principal) []string {
 	return s.LoadErrors()
 }
 
-// Get returns a definition by "name" (its newest version) or "name@version". The name can be an alias.
+// Get returns a definition by "name" (its current version) or "name@version". The name can be an alias.
 func (s *Service) Get(ref string) (*Published, error) {
 	published := s.state.DefinitionsVersion()
 	if e := s.fromCache(ref, published); e != nil {
@@ -200,11 +203,11 @@ func (s *Service) findVersion(ref string) (*Published, error) {
 	return s.parseRecord(record, closed)
 }
 
-// ByDigest returns the definition of a job. It has the same result as Get with the name and version, but usually needs
+// OfJob returns the definition of a job. It has the same result as Get with the name and version, but usually needs
 // no access to the state.
-func (s *Service) ByDigest(name, version, digest string) (*definition.Definition, error) {
+func (s *Service) OfJob(name, version string) (*definition.Definition, error) {
 	s.mu.Lock()
-	d := s.parsed[digest]
+	d := s.parsed[name+"@"+version]
 	s.mu.Unlock()
 	if d != nil {
 		return d, nil
@@ -219,14 +222,20 @@ func (s *Service) ByDigest(name, version, digest string) (*definition.Definition
 // Find is Get for a user who looks for a code: it fails with ErrNotFound if p may not use the definition.
 func (s *Service) Find(p auth.Principal, ref string) (*Published, error) {
 	e, err := s.Get(ref)
-	if err == nil && s.guard.Allow(p, auth.ReadDefinition, auth.Definition(e.Record.Name)) != nil {
+	if err == nil && !s.guard.MayReadVersion(p, e.Record.Name, e.Record.Version) {
 		return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 	}
 	return e, err
 }
 
-// List returns the newest version of every definition that p may use, by name.
+// List returns the current version of every definition that p may use, by name. It leaves out withdrawn ones.
 func (s *Service) List(p auth.Principal) ([]*Published, error) {
+	return s.list(func(r *state.Definition) bool {
+		return !r.IsWithdrawn() && s.guard.MayReadVersion(p, r.Name, r.Version)
+	})
+}
+
+func (s *Service) list(wanted func(*state.Definition) bool) ([]*Published, error) {
 	var records []*state.Definition
 	closed := map[string]*state.ClosedDefinition{}
 	err := s.state.View(func(v *state.View) (err error) {
@@ -245,7 +254,7 @@ func (s *Service) List(p auth.Principal) ([]*Published, error) {
 	sort.Slice(records, func(i, j int) bool { return records[i].Name < records[j].Name })
 	entries := make([]*Published, 0, len(records))
 	for _, r := range records {
-		if s.guard.Allow(p, auth.ReadDefinition, auth.Definition(r.Name)) != nil {
+		if !wanted(r) {
 			continue
 		}
 		e, err := s.parseRecord(r, closed[r.Name])
@@ -279,8 +288,11 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	if closed != nil {
 		published.Closed = closed.Text()
 	}
+	if record.IsWithdrawn() {
+		published.Closed = record.Notice()
+	}
 	s.mu.Lock()
-	published.Definition = s.parsed[record.Digest]
+	published.Definition = s.parsed[record.Ref()]
 	s.mu.Unlock()
 	if published.Definition != nil {
 		return published, nil
@@ -293,8 +305,9 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	if err != nil {
 		return nil, fmt.Errorf("parse published definition: %w", err)
 	}
+	d.Version = record.Version // with the number of a draft
 	s.mu.Lock()
-	s.parsed[record.Digest] = d
+	s.parsed[record.Ref()] = d
 	s.mu.Unlock()
 	published.Definition = d
 	return published, nil

@@ -3,11 +3,13 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/userapi"
 )
 
 const (
@@ -17,10 +19,14 @@ const (
 
 // Query selects jobs for List and Page.
 type Query struct {
-	Definition string   // name of the list; empty: all
-	Phases     []string // the union of these; none: every phase but ARCHIVED; a full id in Search finds any job
-	After      time.Time
-	Site       string // of the newest attempt; empty: all
+	Definition    string          // name of the list; empty: all
+	Phases        []string        // the union of these; none: every phase but ARCHIVED; a full id in Search finds any job
+	Version       string          // of the definition; empty: all
+	After, Before time.Time       // of the creation
+	Label         string          // the whole label; * stands for any text
+	Input         string          // the file name of an input, or the name of the input; * stands for any text
+	Parameters    []userapi.Field // values that the job has, also by default
+	Site          string          // of the newest attempt; empty: all
 	// Owner selects the jobs of one owner, for operators. Others see only their own jobs. Empty: all that the user may see.
 	Owner string
 	// Shared selects the jobs of other owners that are shared with the user or a group of the user, instead of those that
@@ -39,7 +45,7 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
 		return query, false, err
 	}
-	if len(q.Search) > maxSearch {
+	if max(len(q.Search), len(q.Label), len(q.Input)) > maxSearch {
 		return query, false, fmt.Errorf("%w: the search has more than %d bytes", command.ErrInvalid, maxSearch)
 	}
 	readsAll := s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil
@@ -59,6 +65,10 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 	if !q.After.IsZero() {
 		query.AfterUs = q.After.UnixMicro()
 	}
+	if !q.Before.IsZero() {
+		query.BeforeUs = max(1, q.Before.UnixMicro())
+	}
+	query.LabelStart, _, _ = strings.Cut(q.Label, "*")
 	if q.Shared {
 		query.AllOwners, query.Owner, query.SharedWith = false, p.Owner(), s.cfg.Guard.ReaderNames(p)
 		return query, len(query.SharedWith) == 0, nil
@@ -73,6 +83,7 @@ func (s *Service) List(ctx context.Context, p auth.Principal, q Query, yield fun
 		return err
 	}
 	return s.view(ctx, func(v *state.View) error {
+		query.Filter = s.filter(v, p, &q)
 		for j, err := range v.List(query) {
 			if err != nil {
 				return err
@@ -97,6 +108,7 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 		return page, err
 	}
 	err = s.view(ctx, func(v *state.View) (err error) {
+		query.Filter = s.filter(v, p, &q)
 		page, err = v.Page(query)
 		return err
 	})

@@ -134,7 +134,7 @@ func findJob(v *state.View, list, id string) (*state.Job, error) {
 
 // addDefinition adds the definition and the effective values.
 func (s *Service) addDefinition(j *Job) error {
-	d, err := s.cfg.Definitions.ByDigest(j.Job.Definition, j.DefinitionVersion, j.Digest)
+	d, err := s.cfg.Definitions.OfJob(j.Job.Definition, j.DefinitionVersion)
 	if err != nil {
 		return fmt.Errorf("definition of job %s: %w", j.Id, err)
 	}
@@ -148,6 +148,15 @@ func (s *Service) addDefinition(j *Job) error {
 		return nil
 	})
 	return nil
+}
+
+// DefinitionNotice says that the version of a job is deprecated or withdrawn, and why. It is empty for other versions.
+func (s *Service) DefinitionNotice(j *Job) string {
+	published, err := s.cfg.Definitions.Get(j.Job.Definition + "@" + j.DefinitionVersion)
+	if err != nil {
+		return "" // the job was just read with this definition, so the node is stopping
+	}
+	return published.Record.Notice()
 }
 
 // Head returns the record of a job that p may read, which is enough for resources like /phase.

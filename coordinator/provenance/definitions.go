@@ -71,7 +71,7 @@ func namesPerson(d *prov.Definition, n node) bool {
 func (s *Service) knownDefinition(
 	v *state.View, p auth.Principal, name, version string,
 ) (d *prov.Definition, err error) {
-	known := s.cfg.Guard.Allow(p, auth.ReadDefinition, auth.Definition(name)) == nil
+	known := s.cfg.Guard.MayReadVersion(p, name, version)
 	if !known {
 		known, err = s.hasReadableJob(v, p, node{definitionNode, prov.DefinitionID(name, version).Local})
 	}

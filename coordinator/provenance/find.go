@@ -242,7 +242,7 @@ func (f *JobFilter) validate() error {
 	switch {
 	case f.Version != "" && f.Definition == "":
 		return &InvalidError{Parameter: "version", Value: f.Version, Problem: "requires a definition"}
-	case f.Version != "" && !ids.ValidVersion(f.Version):
+	case f.Version != "" && !ids.ValidStoredVersion(f.Version):
 		return &InvalidError{Parameter: "version", Value: f.Version, Problem: "is not of the form 1, 1.2 or 1.2.3"}
 	case f.Parameter != "" && f.Definition == "":
 		return &InvalidError{Parameter: "parameter", Value: f.Parameter, Problem: "requires a definition"}

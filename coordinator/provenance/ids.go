@@ -131,7 +131,8 @@ func parseJobURL(text string) (prov.QName, bool) {
 	return prov.JobID(parts[n-1]), true
 }
 
-var definitionName = regexp.MustCompile(`^([a-z0-9-]+)\.v([0-9]+(?:\.[0-9]+){0,2})(?:\.(?:[ugpcs]|ud|gd)\..+)?$`)
+var definitionName = regexp.MustCompile(
+	`^([a-z0-9-]+)\.v([0-9]+(?:\.[0-9]+){0,2}(?:-draft[0-9]+)?)(?:\.(?:[ugpcs]|ud|gd)\..+)?$`)
 
 // nodeOf returns the node that a qualified name belongs to.
 func nodeOf(q prov.QName) (node, bool) {
@@ -154,7 +155,8 @@ func nodeOf(q prov.QName) (node, bool) {
 		if m == nil {
 			return node{}, false
 		}
-		return node{definitionNode, prov.DefinitionID(m[1], m[2]).Local}, ids.ValidName(m[1]) && ids.ValidVersion(m[2])
+		valid := ids.ValidName(m[1]) && ids.ValidStoredVersion(m[2])
+		return node{definitionNode, prov.DefinitionID(m[1], m[2]).Local}, valid
 	}
 	return node{}, false
 }

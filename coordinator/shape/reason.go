@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/ids"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
@@ -97,6 +98,9 @@ func (r *Reason) Text() string {
 	case RuleAvoided:
 		return "the job avoids it"
 	case RulePolicy:
+		if ids.IsDraft(r.code.Value().Version) {
+			return "its policy does not allow the draft " + need
+		}
 		return "its policy does not allow " + need
 	case RuleFeature:
 		return "it cannot run " + cmp.Or(featureNames[r.what], r.what)

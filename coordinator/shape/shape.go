@@ -7,6 +7,7 @@ import (
 	"unique"
 
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -170,9 +171,13 @@ func (s *Shape) checkPolicy(needs *resources, p *siteapi.PollRequest, runs bool)
 
 // matches reports whether a rule is about the job's code and owner. An anonymous job matches no rule with owners.
 func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
-	return (a.Definition == "" || a.Definition == code.Definition) &&
+	if a.Definition != "" && a.Definition != code.Definition {
+		return false
+	}
+	version, draft := ids.SplitDraft(code.Version)
+	return (draft == 0 || a.Drafts) &&
 		(len(a.Digests) == 0 || slices.Contains(a.Digests, code.Digest)) &&
-		(len(a.Versions) == 0 || slices.Contains(a.Versions, code.Version) ||
+		(len(a.Versions) == 0 || slices.Contains(a.Versions, version) ||
 			slices.Contains(a.Versions, siteapi.AnyVersion)) &&
 		(len(a.Owners) == 0 || s.owner != "" && slices.Contains(a.Owners, s.owner))
 }

@@ -24,6 +24,8 @@ const (
 	RoleAuditor   = "auditor"
 	RoleSiteAdmin = "site-admin:"
 	RoleAuthor    = "author:"
+	// RoleNewAuthor may publish definitions with new names, and gets RoleAuthor for each.
+	RoleNewAuthor = "author"
 )
 
 // Groups that always exist. Access rules can name them, and they can have limits.
@@ -295,6 +297,6 @@ func readMessages[T any, M interface {
 func validRole(role string) bool {
 	site, isSiteAdmin := strings.CutPrefix(role, RoleSiteAdmin)
 	definition, isAuthor := strings.CutPrefix(role, RoleAuthor)
-	return role == RoleOperator || role == RoleAuditor || isSiteAdmin && ids.ValidName(site) ||
-		isAuthor && ids.ValidName(definition)
+	return role == RoleOperator || role == RoleAuditor || role == RoleNewAuthor ||
+		isSiteAdmin && ids.ValidName(site) || isAuthor && ids.ValidName(definition)
 }

@@ -162,6 +162,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return &command.Result{Index: t.index}
 	case *command.Command_PublishDefinition:
 		return t.publishDefinition(body.PublishDefinition)
+	case *command.Command_SetDefinitionStatus:
+		return t.setDefinitionStatus(body.SetDefinitionStatus)
 	case *command.Command_CreateJob:
 		return t.createJob(body.CreateJob)
 	case *command.Command_UpdateJob:

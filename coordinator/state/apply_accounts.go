@@ -97,14 +97,14 @@ func (t *tx) checkUser(c *command.SaveUser) *command.Result {
 	}
 	for _, role := range c.GetRoles().GetNames() {
 		if !validRole(role) {
-			return refuse(command.Result_INVALID, "unknown role %.80q; the roles are %s, %s, %sSITE and %sCODE", role,
-				RoleOperator, RoleAuditor, RoleSiteAdmin, RoleAuthor)
+			return refuse(command.Result_INVALID, "unknown role %.80q; the roles are %s, %s, %s, %sSITE and %sCODE", role,
+				RoleOperator, RoleAuditor, RoleNewAuthor, RoleSiteAdmin, RoleAuthor)
 		}
 		if site, ok := strings.CutPrefix(role, RoleSiteAdmin); ok && t.site(site) == nil {
 			return refuse(command.Result_NOT_FOUND, "there is no site %.64q", site)
 		}
 		code, ok := strings.CutPrefix(role, RoleAuthor)
-		if ok && len(t.storedKeys(newKey(tagDefinition).text(code), 1)) == 0 { // an alias could mean another one later
+		if ok && !t.hasDefinition(code) { // an alias could mean another one later
 			return refuse(command.Result_NOT_FOUND, "there is no definition with the name %.64q", code)
 		}
 	}
@@ -359,7 +359,7 @@ func (t *tx) restrictedName(kind command.SetAccess_Kind, given string) (string, 
 		if canonical, ok := t.getBytes(keyAlias(name)); ok {
 			name = string(canonical)
 		}
-		if len(t.storedKeys(newKey(tagDefinition).text(name), 1)) > 0 {
+		if t.hasDefinition(name) {
 			return name, nil
 		}
 	}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"consort/coordinator/command"
 	"consort/shared/definition"
@@ -11,62 +12,151 @@ import (
 // maxBundleFiles is the greatest number of files of a job definition, with definition.toml itself.
 const maxBundleFiles = definition.MaxFiles + 1
 
-// publishDefinition adds a version of a definition. A published version never changes, and a name or alias always
+// maxVersions is the greatest number of published versions of a definition, and that of its drafts.
+const maxVersions = 1000
+
+// publishDefinition adds a version or a draft of a definition. Their files never change, and a name or alias always
 // belongs to the same definition.
 func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 	if refusal := checkDefinition(c); refusal != nil {
 		return refusal
 	}
-	k, old := keyDefinition(c.Name, c.Version), new(Definition)
-	if t.get(k, old) {
+	if refusal := t.claimName(c); refusal != nil {
+		return refusal
+	}
+	d := &Definition{Name: c.Name, Version: c.Version, Digest: c.Digest, Files: c.Files, Aliases: c.Aliases,
+		Title: c.Title, PublishedUs: t.now, PublishedBy: t.principal, Defaults: c.Defaults}
+	drafts, old := t.storedKeys(prefixDrafts(c.Name), maxVersions), new(Definition)
+	count := len(t.storedKeys(newKey(tagDefinition).text(c.Name), 2*maxVersions)) - len(drafts)
+
+	switch {
+	case c.Draft:
+		count = len(drafts)
+		if count > 0 && t.get(drafts[count-1], old) && old.Digest == c.Digest && !old.IsWithdrawn() {
+			return &command.Result{Definition: c.Name}
+		}
+		d.Version, d.Aliases = ids.DraftVersion(c.Version, count+1), nil
+	case t.get(keyDefinition(c.Name, c.Version), old):
 		if old.Digest != c.Digest {
 			return refuse(command.Result_REFUSED, "%s@%s is already published with other content; publish it as a new version",
 				c.Name, c.Version)
 		}
 		return &command.Result{Definition: c.Name}
 	}
-	if owner, ok := t.getBytes(keyAlias(c.Name)); ok {
-		return refuse(command.Result_EXISTS, "%s is an alias of %s", c.Name, owner)
-	}
-	for _, alias := range c.Aliases {
-		if owner, ok := t.getBytes(keyAlias(alias)); ok && string(owner) != c.Name {
-			return refuse(command.Result_EXISTS, "alias %s belongs to %s", alias, owner)
-		}
-		if alias == c.Name || len(t.storedKeys(newKey(tagDefinition).text(alias), 1)) > 0 {
-			return refuse(command.Result_EXISTS, "alias %s is the name of a definition", alias)
-		}
-	}
 
-	t.put(k, &Definition{Name: c.Name, Version: c.Version, Digest: c.Digest, Files: c.Files, Aliases: c.Aliases,
-		Title: c.Title, PublishedUs: t.now, Defaults: c.Defaults})
-	for _, alias := range c.Aliases {
-		t.putBytes(keyAlias(alias), []byte(c.Name))
+	if count >= maxVersions {
+		return refuse(command.Result_REFUSED, "a definition has at most %d versions, and as many drafts", maxVersions)
 	}
-	for _, f := range c.Files {
-		t.addReference(definitionHolder(c.Digest), f.Sha256, f.Size)
+	if refusal := t.checkAliases(c); refusal != nil {
+		return refusal
 	}
-	t.audit(&AuditEntry{Action: "publish", Kind: "definition", Name: c.Name + "@" + c.Version})
-	t.events = append(t.events, Event{Kind: DefinitionEvent, Definition: c.Name})
+	t.addVersion(d)
 	return &command.Result{Definition: c.Name}
 }
 
-// publishedDigest returns the digest of a published version, and whether it exists.
-func (t *tx) publishedDigest(name, version string) (string, bool) {
-	k := versionKey{name, version}
-	if digest, ok := t.batch.digests[k]; ok {
-		return digest, true
+// claimName makes the principal the author of a new definition. Of two users who want the same name, one is refused.
+func (t *tx) claimName(c *command.PublishDefinition) *command.Result {
+	u := new(User)
+	switch {
+	case !c.Claim:
+		return nil
+	case !ValidUser(t.principal) || !t.get(keyUser(t.principal), u):
+		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", t.principal)
+	case slices.Contains(u.Roles, RoleAuthor+c.Name):
+		return nil // repeated
+	case t.hasDefinition(c.Name):
+		return refuse(command.Result_EXISTS, "the name %s belongs to another author", c.Name)
+	case len(u.Roles) >= maxNames:
+		return refuse(command.Result_REFUSED, "a user has at most %d roles, and each definition needs one", maxNames)
 	}
+	u.Roles = uniqueNames(append(u.Roles, RoleAuthor+c.Name))
+	t.saveAccount(keyUser(u.Name), u)
+	return nil
+}
+
+func (t *tx) hasDefinition(name string) bool {
+	return len(t.storedKeys(newKey(tagDefinition).text(name), 1)) > 0
+}
+
+// checkAliases refuses names and aliases that lead to another definition.
+func (t *tx) checkAliases(c *command.PublishDefinition) *command.Result {
+	if t.has(keyAlias(c.Name)) {
+		return refuse(command.Result_EXISTS, "%s is an alias of another definition", c.Name)
+	}
+	for _, alias := range c.Aliases {
+		if owner, ok := t.getBytes(keyAlias(alias)); ok && string(owner) != c.Name {
+			return refuse(command.Result_EXISTS, "alias %s belongs to another definition", alias)
+		}
+		if lower := strings.ToLower(alias); alias == c.Name || lower != c.Name && t.hasDefinition(lower) {
+			return refuse(command.Result_EXISTS, "alias %s is the name of a definition", alias)
+		}
+	}
+	return nil
+}
+
+func (t *tx) addVersion(d *Definition) {
+	t.put(keyDefinition(d.Name, d.Version), d)
+	for _, alias := range d.Aliases {
+		t.putBytes(keyAlias(alias), []byte(d.Name))
+	}
+	for _, f := range d.Files {
+		t.addReference(definitionHolder(d.Digest), f.Sha256, f.Size)
+	}
+	t.audit(&AuditEntry{Action: "publish", Kind: "definition", Name: d.Ref()})
+	t.events = append(t.events, Event{Kind: DefinitionEvent, Definition: d.Name})
+}
+
+// statusActions are the names of changes of a status in the audit log.
+var statusActions = map[command.SetDefinitionStatus_Status]string{
+	command.SetDefinitionStatus_ACTIVE:     "restore",
+	command.SetDefinitionStatus_DEPRECATED: "deprecate",
+	command.SetDefinitionStatus_WITHDRAWN:  "withdraw",
+}
+
+// setDefinitionStatus changes the status of a version. Its files and its jobs stay as they are.
+func (t *tx) setDefinitionStatus(c *command.SetDefinitionStatus) *command.Result {
 	d := new(Definition)
-	if !t.get(keyDefinition(name, version), d) {
-		return "", false
+	switch {
+	case statusActions[c.Status] == "":
+		return refuse(command.Result_INVALID, "unknown status %d", c.Status)
+	case len(c.Reason) > MaxClosedMessage:
+		return refuse(command.Result_TOO_LARGE, "the reason has more than %d bytes", MaxClosedMessage)
+	case !ids.ValidName(c.Name) || !ids.ValidStoredVersion(c.Version) || !t.get(keyDefinition(c.Name, c.Version), d):
+		return refuse(command.Result_NOT_FOUND, "there is no definition %.64q@%.64q", c.Name, c.Version)
+	case d.Status == c.Status && d.StatusReason == c.Reason:
+		return new(command.Result) // repeated
 	}
-	t.batch.digests[k] = d.Digest
-	return d.Digest, true
+
+	d.Status, d.StatusReason = c.Status, c.Reason
+	t.put(keyDefinition(c.Name, c.Version), d)
+	delete(t.batch.versions, versionKey{c.Name, c.Version})
+	t.audit(&AuditEntry{Action: statusActions[c.Status], Kind: "definition", Name: d.Ref(), Details: c.Reason})
+	t.events = append(t.events, Event{Kind: DefinitionEvent, Definition: c.Name})
+	return new(command.Result)
+}
+
+// checkVersion refuses a new job unless its version of the definition exists and is not withdrawn.
+func (t *tx) checkVersion(name, version, digest string) *command.Result {
+	d := t.batch.versions[versionKey{name, version}]
+	if d == nil {
+		d = new(Definition)
+		if !t.get(keyDefinition(name, version), d) {
+			return refuse(command.Result_NOT_FOUND, "there is no definition %s@%s", name, version)
+		}
+		t.batch.versions[versionKey{name, version}] = d
+	}
+	switch {
+	case d.Digest != digest:
+		return refuse(command.Result_REFUSED, "definition %s has another digest", d.Ref())
+	case d.IsWithdrawn():
+		return refuse(command.Result_CLOSED, "%s", d.Notice())
+	}
+	return nil
 }
 
 func checkDefinition(c *command.PublishDefinition) *command.Result {
 	isMalformedFile := func(f *command.BundleFile) bool { return !ids.ValidSHA256(f.Sha256) || f.Size < 0 }
-	isMalformedAlias := func(alias string) bool { return !ids.ValidName(alias) }
+	isMalformedAlias := func(alias string) bool { return !definition.ValidAlias(alias) }
 	switch {
 	case !ids.ValidName(c.Name) || !ids.ValidVersion(c.Version):
 		return refuse(command.Result_INVALID, "%.64q@%.64q is not a valid name and version of a definition",

@@ -33,12 +33,8 @@ func (t *tx) createJob(c *command.CreateJob) *command.Result {
 		return jobResult(j)
 	}
 
-	digest, found := t.publishedDigest(c.Definition, c.Version)
-	if !found {
-		return refuse(command.Result_NOT_FOUND, "there is no definition %s@%s", c.Definition, c.Version)
-	}
-	if digest != c.Digest {
-		return refuse(command.Result_REFUSED, "definition %s@%s has another digest", c.Definition, c.Version)
+	if refusal := t.checkVersion(c.Definition, c.Version, c.Digest); refusal != nil {
+		return refusal
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
 		SiteChoice: c.SiteChoice}
@@ -93,7 +89,7 @@ func checkCreate(c *command.CreateJob) *command.Result {
 	switch {
 	case !ids.ValidJob(c.Id):
 		return refuse(command.Result_INVALID, "%.64q is not a job id", c.Id)
-	case !ids.ValidName(c.Definition) || !ids.ValidVersion(c.Version):
+	case !ids.ValidName(c.Definition) || !ids.ValidStoredVersion(c.Version):
 		return refuse(command.Result_INVALID, "%.64q@%.64q does not name a definition", c.Definition, c.Version)
 	case len(c.Owner) > maxText || len(c.Label) > maxText:
 		return refuse(command.Result_TOO_LARGE, "the owner's name or the RUNID has more than %d bytes", maxText)
@@ -358,6 +354,9 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	}
 	if phase(j) == uws.Pending {
 		if refusal := t.checkOpen(j.Definition); refusal != nil {
+			return refusal
+		}
+		if refusal := t.checkVersion(j.Definition, j.DefinitionVersion, j.Digest); refusal != nil {
 			return refusal
 		}
 		t.indexInputs(j, t.spec(j.Id))

@@ -24,8 +24,8 @@ type batch struct {
 	accounts      []proto.Message // new records for Accounts
 	droppedTokens []*Token
 
-	// digests caches the digests of definition versions, which never change.
-	digests map[versionKey]string
+	// versions caches the records of definitions. A command that changes one removes it here.
+	versions map[versionKey]*Definition
 }
 
 // keyWrite is a key that was set or deleted.
@@ -42,7 +42,7 @@ type change struct{ before, after *Job }
 
 func (s *Store) newBatch() *batch {
 	return &batch{store: s, txn: s.current.NewTransaction(true), meta: proto.CloneOf(s.meta),
-		digests: map[versionKey]string{}}
+		versions: map[versionKey]*Definition{}}
 }
 
 func (b *batch) discard() { b.txn.Discard() }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"consort/coordinator/command"
+	"consort/shared/ids"
 	"consort/shared/uws"
 )
 
@@ -170,8 +171,12 @@ func (k key) sha(digits string) key {
 	return append(k, b...)
 }
 
+// versionBytes sorts drafts first, by their numbers, and then the other versions.
 func versionBytes(v string) []byte {
 	out := make([]byte, 12)
+	if version, draft := ids.SplitDraft(v); draft > 0 {
+		return append(binary.BigEndian.AppendUint32(out, uint32(draft)), versionBytes(version)...)
+	}
 	for i, part := range strings.SplitN(v, ".", 3) {
 		n, _ := strconv.ParseUint(part, 10, 32) // checked by ids.ValidVersion: at most nine digits
 		binary.BigEndian.PutUint32(out[4*i:], uint32(n)+1)
@@ -233,6 +238,8 @@ func keyPartHash(id string, epoch uint64, part int32) key {
 func keySiteFragment(site string, number uint64, id string, epoch uint64) key {
 	return newKey(tagSiteFragment).text(site).u64(number).attempt(id, epoch)
 }
+
+func prefixDrafts(name string) key { return newKey(tagDefinition).text(name).bytes(make([]byte, 12)) }
 
 func keyDefinition(name, version string) key {
 	return newKey(tagDefinition).text(name).version(version)

@@ -62,6 +62,8 @@ func TestKeys(t *testing.T) {
 		{"request time", keyRequestTime(1, "", "k"), "65" + one + "00016b0001"},
 		{"definition", keyDefinition("fold", "1.10"), "6e666f6c640001" + "000000020000000b00000000"},
 		{"alias", keyAlias("f"), "79660001"},
+		{"draft of a definition", keyDefinition("fold", "1.10-draft3"),
+			"6e666f6c640001" + "000000000000000000000000" + "00000003" + "000000020000000b00000000"},
 		{"closed definition", keyClosed("fold"), "31666f6c640001"},
 		{"site", keySite("obs"), "746f62730001"},
 		{"site key", keySiteKey([]byte{1, 2}), "750102"},

@@ -32,6 +32,12 @@ type ListQuery struct {
 	Phases []string
 	// AfterUs leaves out jobs created at or before this time, in microseconds.
 	AfterUs int64
+	// BeforeUs leaves out jobs created at or after this time; 0 leaves out none.
+	BeforeUs int64
+	// Filter decides about each job that matches the rest of the query; nil accepts all.
+	Filter func(*Job) (bool, error)
+	// LabelStart is how the labels begin that Filter accepts. With it, fewer jobs are read.
+	LabelStart string
 	// Limit is the greatest number of jobs; 0 for all.
 	Limit int
 	// Cursor continues the list after the job it was made from; empty starts with the newest job.
@@ -67,7 +73,7 @@ func (v *View) List(q ListQuery) iter.Seq2[*Job, error] {
 			return
 		}
 		activeLimit := q.Limit
-		if q.Site != "" || q.Search != "" {
+		if q.Site != "" || q.Search != "" || q.Filter != nil {
 			activeLimit = 0 // not all of them match
 		}
 		l, err := v.store.openList(q, from, activeLimit)
@@ -86,7 +92,10 @@ func (v *View) List(q ListQuery) iter.Seq2[*Job, error] {
 			if j == nil {
 				return
 			}
-			if !l.matches(j) {
+			if ok, err := l.accepts(j); err != nil {
+				yield(nil, err)
+				return
+			} else if !ok {
 				continue
 			}
 			if !yield(j, nil) {
@@ -132,7 +141,9 @@ func (v *View) Page(q ListQuery) (*JobPage, error) {
 		if last, err = l.next(); err != nil {
 			return nil, err
 		}
-		if l.matches(last) {
+		if ok, err := l.accepts(last); err != nil {
+			return nil, err
+		} else if ok {
 			page.Jobs = append(page.Jobs, last)
 		}
 	}
@@ -159,6 +170,9 @@ type mergedList struct {
 // limit.
 func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList, error) {
 	activePhases, endedPhases := splitPhases(q.Phases)
+	if q.BeforeUs > 0 {
+		from = min(from, q.BeforeUs)
+	}
 
 	// Active jobs come from the job index in memory, ended ones from lists of keys in the database. Both are read at the
 	// same applied index, so a job that ends at this moment is in exactly one of them.
@@ -187,7 +201,8 @@ func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList,
 		}
 		return l, nil
 	}
-	if words := lookedUp(l.search, slices.Contains(endedPhases, string(uws.Archived))); len(words) > 0 {
+	words := lookedUp(withLabel(l.search, q.LabelStart), slices.Contains(endedPhases, string(uws.Archived)))
+	if len(words) > 0 {
 		l.words = l.Scan(prefixWords(q))
 		if l.sources, err = openSearch(l.Txn, l.words, q, words, from); err != nil {
 			l.close()
@@ -219,7 +234,15 @@ func splitPhases(phases []string) (active, ended []string) {
 	return active, ended
 }
 
-// matches reports whether a job of the sources belongs to the list. They also have others.
+// accepts reports whether a job of the sources belongs to the list. They also have others.
+func (l *mergedList) accepts(j *Job) (bool, error) {
+	if ok := l.matches(j); !ok || l.query.Filter == nil {
+		return ok, nil
+	}
+	return l.query.Filter(j)
+}
+
+// matches is accepts without the filter.
 func (l *mergedList) matches(j *Job) bool {
 	q := &l.query
 	switch {

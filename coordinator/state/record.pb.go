@@ -1268,15 +1268,18 @@ func (x *Results) GetOutputs() []*command.Output {
 }
 
 type Definition struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Digest        string                 `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
-	Files         []*command.BundleFile  `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`
-	Aliases       []string               `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
-	Title         string                 `protobuf:"bytes,6,opt,name=title,proto3" json:"title,omitempty"`
-	PublishedUs   int64                  `protobuf:"varint,7,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"`
-	Defaults      []*command.Parameter   `protobuf:"bytes,8,rep,name=defaults,proto3" json:"defaults,omitempty"`
+	state         protoimpl.MessageState             `protogen:"open.v1"`
+	Name          string                             `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       string                             `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	Digest        string                             `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	Files         []*command.BundleFile              `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"`
+	Aliases       []string                           `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty"`
+	Title         string                             `protobuf:"bytes,6,opt,name=title,proto3" json:"title,omitempty"`
+	PublishedUs   int64                              `protobuf:"varint,7,opt,name=published_us,json=publishedUs,proto3" json:"published_us,omitempty"`
+	Defaults      []*command.Parameter               `protobuf:"bytes,8,rep,name=defaults,proto3" json:"defaults,omitempty"`
+	PublishedBy   string                             `protobuf:"bytes,9,opt,name=published_by,json=publishedBy,proto3" json:"published_by,omitempty"` // a principal
+	Status        command.SetDefinitionStatus_Status `protobuf:"varint,10,opt,name=status,proto3,enum=consort.command.v1.SetDefinitionStatus_Status" json:"status,omitempty"`
+	StatusReason  string                             `protobuf:"bytes,11,opt,name=status_reason,json=statusReason,proto3" json:"status_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1365,6 +1368,27 @@ func (x *Definition) GetDefaults() []*command.Parameter {
 		return x.Defaults
 	}
 	return nil
+}
+
+func (x *Definition) GetPublishedBy() string {
+	if x != nil {
+		return x.PublishedBy
+	}
+	return ""
+}
+
+func (x *Definition) GetStatus() command.SetDefinitionStatus_Status {
+	if x != nil {
+		return x.Status
+	}
+	return command.SetDefinitionStatus_Status(0)
+}
+
+func (x *Definition) GetStatusReason() string {
+	if x != nil {
+		return x.StatusReason
+	}
+	return ""
 }
 
 type Site struct {
@@ -3010,7 +3034,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
-	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\"\x96\x02\n" +
+	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\"\xa6\x03\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -3020,7 +3044,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aaliases\x18\x05 \x03(\tR\aaliases\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x12!\n" +
 	"\fpublished_us\x18\a \x01(\x03R\vpublishedUs\x129\n" +
-	"\bdefaults\x18\b \x03(\v2\x1d.consort.command.v1.ParameterR\bdefaults\"\xaa\x03\n" +
+	"\bdefaults\x18\b \x03(\v2\x1d.consort.command.v1.ParameterR\bdefaults\x12!\n" +
+	"\fpublished_by\x18\t \x01(\tR\vpublishedBy\x12F\n" +
+	"\x06status\x18\n" +
+	" \x01(\x0e2..consort.command.v1.SetDefinitionStatus.StatusR\x06status\x12#\n" +
+	"\rstatus_reason\x18\v \x01(\tR\fstatusReason\"\xaa\x03\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -3191,52 +3219,53 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_coordinator_state_record_proto_goTypes = []any{
-	(OccurrenceRecord_Kind)(0),   // 0: consort.state.v1.OccurrenceRecord.Kind
-	(*Meta)(nil),                 // 1: consort.state.v1.Meta
-	(*Nodes)(nil),                // 2: consort.state.v1.Nodes
-	(*NodeInvitation)(nil),       // 3: consort.state.v1.NodeInvitation
-	(*RaftConfiguration)(nil),    // 4: consort.state.v1.RaftConfiguration
-	(*Job)(nil),                  // 5: consort.state.v1.Job
-	(*Failure)(nil),              // 6: consort.state.v1.Failure
-	(*Spec)(nil),                 // 7: consort.state.v1.Spec
-	(*External)(nil),             // 8: consort.state.v1.External
-	(*Attempt)(nil),              // 9: consort.state.v1.Attempt
-	(*ManifestPart)(nil),         // 10: consort.state.v1.ManifestPart
-	(*Results)(nil),              // 11: consort.state.v1.Results
-	(*Definition)(nil),           // 12: consort.state.v1.Definition
-	(*Site)(nil),                 // 13: consort.state.v1.Site
-	(*ClosedDefinition)(nil),     // 14: consort.state.v1.ClosedDefinition
-	(*Content)(nil),              // 15: consort.state.v1.Content
-	(*Request)(nil),              // 16: consort.state.v1.Request
-	(*FragmentRecord)(nil),       // 17: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),     // 18: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),           // 19: consort.state.v1.Retraction
-	(*User)(nil),                 // 20: consort.state.v1.User
-	(*Invitation)(nil),           // 21: consort.state.v1.Invitation
-	(*Group)(nil),                // 22: consort.state.v1.Group
-	(*Token)(nil),                // 23: consort.state.v1.Token
-	(*Session)(nil),              // 24: consort.state.v1.Session
-	(*Access)(nil),               // 25: consort.state.v1.Access
-	(*Usage)(nil),                // 26: consort.state.v1.Usage
-	(*AuditEntry)(nil),           // 27: consort.state.v1.AuditEntry
-	(*Sharing)(nil),              // 28: consort.state.v1.Sharing
-	(*Link)(nil),                 // 29: consort.state.v1.Link
-	(*EndedJobs)(nil),            // 30: consort.state.v1.EndedJobs
-	(*command.FeatureLevel)(nil), // 31: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),         // 32: consort.command.v1.Node
-	(*command.Comparison)(nil),   // 33: consort.command.v1.Comparison
-	(*command.Parameter)(nil),    // 34: consort.command.v1.Parameter
-	(*command.Input)(nil),        // 35: consort.command.v1.Input
-	(*command.Resources)(nil),    // 36: consort.command.v1.Resources
-	(*command.Retry)(nil),        // 37: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),   // 38: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),        // 39: consort.command.v1.Facts
-	(*command.File)(nil),         // 40: consort.command.v1.File
-	(*command.Output)(nil),       // 41: consort.command.v1.Output
-	(*command.BundleFile)(nil),   // 42: consort.command.v1.BundleFile
-	(*command.Result)(nil),       // 43: consort.command.v1.Result
-	(*command.Fragment)(nil),     // 44: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0),  // 45: consort.command.v1.SetAccess.Kind
+	(OccurrenceRecord_Kind)(0),              // 0: consort.state.v1.OccurrenceRecord.Kind
+	(*Meta)(nil),                            // 1: consort.state.v1.Meta
+	(*Nodes)(nil),                           // 2: consort.state.v1.Nodes
+	(*NodeInvitation)(nil),                  // 3: consort.state.v1.NodeInvitation
+	(*RaftConfiguration)(nil),               // 4: consort.state.v1.RaftConfiguration
+	(*Job)(nil),                             // 5: consort.state.v1.Job
+	(*Failure)(nil),                         // 6: consort.state.v1.Failure
+	(*Spec)(nil),                            // 7: consort.state.v1.Spec
+	(*External)(nil),                        // 8: consort.state.v1.External
+	(*Attempt)(nil),                         // 9: consort.state.v1.Attempt
+	(*ManifestPart)(nil),                    // 10: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 11: consort.state.v1.Results
+	(*Definition)(nil),                      // 12: consort.state.v1.Definition
+	(*Site)(nil),                            // 13: consort.state.v1.Site
+	(*ClosedDefinition)(nil),                // 14: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 15: consort.state.v1.Content
+	(*Request)(nil),                         // 16: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 17: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 18: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 19: consort.state.v1.Retraction
+	(*User)(nil),                            // 20: consort.state.v1.User
+	(*Invitation)(nil),                      // 21: consort.state.v1.Invitation
+	(*Group)(nil),                           // 22: consort.state.v1.Group
+	(*Token)(nil),                           // 23: consort.state.v1.Token
+	(*Session)(nil),                         // 24: consort.state.v1.Session
+	(*Access)(nil),                          // 25: consort.state.v1.Access
+	(*Usage)(nil),                           // 26: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 27: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 28: consort.state.v1.Sharing
+	(*Link)(nil),                            // 29: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 30: consort.state.v1.EndedJobs
+	(*command.FeatureLevel)(nil),            // 31: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 32: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 33: consort.command.v1.Comparison
+	(*command.Parameter)(nil),               // 34: consort.command.v1.Parameter
+	(*command.Input)(nil),                   // 35: consort.command.v1.Input
+	(*command.Resources)(nil),               // 36: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 37: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 38: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),                   // 39: consort.command.v1.Facts
+	(*command.File)(nil),                    // 40: consort.command.v1.File
+	(*command.Output)(nil),                  // 41: consort.command.v1.Output
+	(*command.BundleFile)(nil),              // 42: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 43: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 44: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 45: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0),             // 46: consort.command.v1.SetAccess.Kind
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	31, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -3256,19 +3285,20 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	41, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
 	42, // 15: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
 	34, // 16: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	43, // 17: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	44, // 18: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	0,  // 19: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	19, // 20: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	21, // 21: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	24, // 22: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	45, // 23: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	29, // 24: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	43, // 17: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	44, // 18: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	45, // 19: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	0,  // 20: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	19, // 21: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	21, // 22: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	24, // 23: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	46, // 24: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	29, // 25: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

@@ -50,6 +50,15 @@ func parseSearch(text string) []searchWord {
 	return search
 }
 
+// withLabel returns the words of a search and those with which a label begins.
+func withLabel(search []searchWord, start string) []searchWord {
+	all := slices.Clone(search)
+	for _, word := range labelWords(start) {
+		all = append(all, searchWord{starts: []string{word}})
+	}
+	return all
+}
+
 func isHex(word string) bool {
 	_, err := hex.DecodeString(word[:len(word)&^1] + "00")
 	return err == nil && strings.Trim(word, "0123456789abcdef") == ""

@@ -287,7 +287,7 @@ func (v *View) readText(k key) (string, error) {
 	return string(value), err
 }
 
-// Definitions returns the newest version of each definition, by name.
+// Definitions returns the current version of each definition, by name.
 func (v *View) Definitions() ([]*Definition, error) {
 	versions, err := v.AllDefinitionVersions()
 	if err != nil {
@@ -296,7 +296,7 @@ func (v *View) Definitions() ([]*Definition, error) {
 	var newest []*Definition
 	for _, d := range versions {
 		if n := len(newest); n > 0 && newest[n-1].Name == d.Name {
-			newest[n-1] = d
+			newest[n-1] = currentOf(newest[n-1], d)
 			continue
 		}
 		newest = append(newest, d)
@@ -309,14 +309,15 @@ func (v *View) AllDefinitionVersions() ([]*Definition, error) {
 	return readAll[Definition](v, newKey(tagDefinition))
 }
 
-// DefinitionVersions returns all versions of a definition, oldest first.
+// DefinitionVersions returns all versions of a definition, oldest first. Drafts come before all others.
 func (v *View) DefinitionVersions(name string) ([]*Definition, error) {
 	return readAll[Definition](v, newKey(tagDefinition).text(name))
 }
 
-// Definition returns a version of a definition, the newest if version is empty. name may be an alias.
+// Definition returns a version of a definition, the current one if version is empty. name may be an alias, and
+// version may be ids.NewestDraft.
 func (v *View) Definition(name, version string) (*Definition, error) {
-	if version != "" && !ids.ValidVersion(version) {
+	if version != "" && version != ids.NewestDraft && !ids.ValidStoredVersion(version) {
 		return nil, ErrNotFound
 	}
 	aliased, err := v.readText(keyAlias(name))
@@ -326,17 +327,24 @@ func (v *View) Definition(name, version string) (*Definition, error) {
 	case !errors.Is(err, ErrNotFound):
 		return nil, err
 	}
-	if version != "" {
+	prefix := newKey(tagDefinition).text(name)
+	if version == ids.NewestDraft {
+		prefix = prefixDrafts(name)
+	} else if version != "" {
 		return readOne(v, keyDefinition(name, version), new(Definition))
 	}
-	versions, err := v.DefinitionVersions(name)
+	versions, err := readAll[Definition](v, prefix)
 	if err != nil {
 		return nil, err
 	}
 	if len(versions) == 0 {
 		return nil, ErrNotFound
 	}
-	return versions[len(versions)-1], nil
+	current := versions[0]
+	for _, d := range versions[1:] {
+		current = currentOf(current, d)
+	}
+	return current, nil
 }
 
 // Content returns the record of a file.

@@ -20,8 +20,8 @@ const openPages = 200
 // measureListPages measures the web page with a list of jobs.
 func measureListPages(b *bench, s *server, at string) error {
 	for _, m := range []struct{ what, query string }{
-		{"page of 50 jobs", ""}, {"with a label", "?q=night+7"}, {"with label and owner", "?q=night+7&owner=user7"},
-		{"with label and phase", "?q=night+7&phase=aborted"},
+		{"page of 50 jobs", ""}, {"with a label", "?search=night+7"}, {"with label and owner", "?search=night+7&owner=user7"},
+		{"with label and phase", "?search=night+7&phase=aborted"},
 	} {
 		var all times
 		for range 100 {

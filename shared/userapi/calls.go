@@ -15,7 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/config"
 	"consort/shared/ids"
+	"consort/shared/uws"
 )
 
 // MinPrefix is the minimum length of a shortened job id for FindJob.
@@ -84,15 +86,30 @@ func (c *Client) Job(ctx context.Context, id string) (*Job, error) {
 
 // JobQuery selects jobs. A zero field matches all jobs.
 type JobQuery struct {
-	Definition string
-	Phases     []string // any of these
-	After      time.Time
-	Site       string // of the newest attempt
-	Owner      string // for operators; others see only their own jobs
-	Shared     bool   // jobs of others that are shared with the user, instead of the own ones
-	Search     string // words of the label, the code or names of input files; or the start of a job id or SHA-256
-	Limit      int    // jobs in one page, 1 to 500; 0: the server's default
-	Cursor     string // JobList.Next of the previous page
+	Definition    string    // name, or name@version
+	Phases        []string  // any of these
+	After, Before time.Time // of the creation
+	Label         string    // the whole label; * stands for any text
+	Input         string    // the file name of an input, or the name of the input; * stands for any text
+	Parameters    []string  // NAME=VALUE; the job has all of these
+	Site          string    // of the newest attempt
+	Owner         string    // for operators; others see only their own jobs
+	Shared        bool      // jobs of others that are shared with the user, instead of the own ones
+	Search        string    // words of the label, the code or names of input files; or the start of a job id or SHA-256
+	Limit         int       // jobs in one page, 1 to 500; 0: the server's default
+	Cursor        string    // JobList.Next of the previous page
+}
+
+// ParseTimeOrAge reads the value of the filters after and before: a time, or how long before now it was.
+func ParseTimeOrAge(text string, now time.Time) (time.Time, error) {
+	if t, err := uws.ParseTime(text); err == nil && !t.IsZero() {
+		return t, nil
+	}
+	age, err := config.ParseDuration(text)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%.40q is neither a time such as 2026-01-31T12:00Z nor an age such as 7d", text)
+	}
+	return now.Add(-age.Std()), nil
 }
 
 // Jobs returns one page of jobs, newest first.
@@ -100,17 +117,21 @@ func (c *Client) Jobs(ctx context.Context, q JobQuery) (*JobList, error) {
 	query := url.Values{}
 	for name, value := range map[string]string{
 		"definition": q.Definition, "site": q.Site, "owner": q.Owner, "search": q.Search, "cursor": q.Cursor,
+		"label": q.Label, "input": q.Input,
 	} {
 		if value != "" {
 			query.Set(name, value)
 		}
 	}
-	query["phase"] = q.Phases
+	query["phase"], query["param"] = q.Phases, q.Parameters
 	if q.Shared {
 		query.Set("shared", "true")
 	}
 	if !q.After.IsZero() {
 		query.Set("after", q.After.UTC().Format(time.RFC3339Nano))
+	}
+	if !q.Before.IsZero() {
+		query.Set("before", q.Before.UTC().Format(time.RFC3339Nano))
 	}
 	if q.Limit > 0 {
 		query.Set("limit", strconv.Itoa(q.Limit))

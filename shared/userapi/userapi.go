@@ -13,6 +13,7 @@ type Job struct {
 	Definition        string      `json:"definition"`
 	DefinitionVersion string      `json:"definitionVersion"`
 	DefinitionDigest  string      `json:"definitionDigest"`
+	DefinitionNotice  string      `json:"definitionNotice,omitempty"` // why this version is deprecated or withdrawn
 	Owner             string      `json:"owner,omitempty"`
 	Label             string      `json:"runId,omitempty"`
 	Phase             string      `json:"phase"`
@@ -65,7 +66,7 @@ type Summary struct {
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase
-// (repeatable), after (RFC 3339) and limit (1 to 500, default 50). A page of a search can be empty although Next is set.
+// and param (repeatable), and limit (1 to 500, default 50). A page of a search can be empty although Next is set.
 type JobList struct {
 	Jobs []Summary `json:"jobs"`
 	Next string    `json:"next,omitempty"` // cursor of the next page; absent on the last
@@ -224,6 +225,8 @@ type DefinitionSummary struct {
 	Published time.Time `json:"published"`
 	URL       string    `json:"url"`              // its UWS job list
 	Closed    string    `json:"closed,omitempty"` // it takes no new jobs: a text for users that says so
+	Status    string    `json:"status"`           // draft, published, deprecated, withdrawn
+	Notice    string    `json:"notice,omitempty"` // it is deprecated or withdrawn: a text for users that says why
 }
 
 // DefinitionList is the response to GET /api/v1/definitions. Problems lists errors of definitions that the coordinator
@@ -239,6 +242,8 @@ type Definition struct {
 	Files   []DefinitionFile `json:"files"`
 	Content any              `json:"content"` // JSON of definition.Definition
 	Source  string           `json:"source"`  // text of definition.toml
+
+	Versions []DefinitionVersion `json:"versions"` // newest first, drafts last
 }
 
 // DefinitionFile is one file of a definition.

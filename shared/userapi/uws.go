@@ -55,9 +55,10 @@ type Submission struct {
 
 // Submitted is the response to a Submission.
 type Submitted struct {
-	ID        string
-	Computed  string   // id of an earlier job that computed the same; empty: none
-	Retracted []string // inputs that should not be used, as qualified names
+	ID         string
+	Computed   string   // id of an earlier job that computed the same; empty: none
+	Retracted  []string // inputs that should not be used, as qualified names
+	Deprecated bool     // the version of the definition; Job.DefinitionNotice has the reason
 }
 
 // Submit creates a job. After an Unreachable, or a Problem with status 503, it is safe to call Submit again with the
@@ -85,6 +86,7 @@ func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 				return fmt.Errorf("%s redirected to %.200q, which is not a job: is it a Consort server?", c.base, location)
 			}
 			submitted.Computed, submitted.Retracted = computed(resp.Header), retracted(resp.Header)
+			submitted.Deprecated = resp.Header.Get(DeprecatedHeader) != ""
 			return nil
 		},
 	})
@@ -227,6 +229,9 @@ type Ref struct{ Definition, ID string }
 
 // Ref returns the reference to the job.
 func (j *Job) Ref() Ref { return Ref{j.Definition, j.ID} }
+
+// Ref returns the reference to the job.
+func (j *Summary) Ref() Ref { return Ref{j.Definition, j.ID} }
 
 func (r Ref) path() string {
 	return "/rest/" + url.PathEscape(r.Definition) + "/" + url.PathEscape(r.ID)

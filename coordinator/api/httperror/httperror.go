@@ -111,6 +111,7 @@ var rules = []rule{
 	{uws.ErrInvalid, http.StatusBadRequest, "invalid"},
 	{command.ErrNotFound, http.StatusNotFound, "not-found"},
 	{definitions.ErrNotFound, http.StatusNotFound, "not-found"},
+	{definitions.ErrRefused, http.StatusConflict, "conflict"},
 	{provenance.ErrNotFound, http.StatusNotFound, "not-found"},
 	{sites.ErrNotFound, http.StatusNotFound, "not-found"},
 	{agentfile.ErrNone, http.StatusNotFound, "not-found"},

@@ -26,7 +26,7 @@ var layoutFiles embed.FS
 // Page is a web page.
 type Page struct {
 	Title   string
-	Section string // the entry of the main menu: "codes", "jobs", or ""
+	Section string // the entry of the main menu: "codes", "jobs", "publish", or ""
 	Live    string // address of the event stream that updates the page; "" for a page that does not change
 	Content any    // for the template
 	// Connect has origins that scripts of this page may connect to, besides our own.
@@ -79,6 +79,7 @@ type frame struct {
 	User     string
 	LoggedIn bool
 	CanLogin bool
+	IsAuthor bool
 	Address  string    // of this page, to return to it after a login
 	Now      time.Time // for browsers whose clock is wrong
 }
@@ -87,7 +88,7 @@ type frame struct {
 func (t *Templates) Send(c *fiber.Ctx, name string, p Page) error {
 	user := request.Principal(c)
 	f := frame{
-		Page: p, Root: Root(c), User: user.Name, LoggedIn: !user.Anonymous,
+		Page: p, Root: Root(c), User: user.Name, LoggedIn: !user.Anonymous, IsAuthor: request.GetInfo(c).IsAuthor,
 		CanLogin: p.Section != "login" && request.GetInfo(c).CanLogin, Address: Address(c), Now: time.Now(),
 	}
 	return t.send(c, name, "layout", f, p.Connect)

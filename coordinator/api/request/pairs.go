@@ -1,8 +1,11 @@
 package request
 
 import (
+	"cmp"
+	"fmt"
 	"iter"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -41,6 +44,18 @@ func (p Pairs) Single(name string) (value string, given bool, err error) {
 		value, given = x.Value, true
 	}
 	return value, given, nil
+}
+
+// CheckNames fails if a parameter has none of the names, which are in lower case. A mistyped filter must not select
+// everything.
+func (p Pairs) CheckNames(known ...string) error {
+	for _, x := range p {
+		if !slices.Contains(known, strings.ToLower(x.Name)) {
+			return httperror.BadRequest(fmt.Sprintf("unknown query parameter %q; supported: %s",
+				shorten(x.Name), cmp.Or(strings.Join(known, ", "), "none")))
+		}
+	}
+	return nil
 }
 
 // Form returns a form with the pairs.

@@ -34,6 +34,7 @@ type Info struct {
 	Base      string         // scheme and host of absolute links, without a trailing slash
 	Client    string         // IP address of the client, not of a proxy
 	CanLogin  bool           // there are users
+	IsAuthor  bool           // the principal may publish definitions
 }
 
 type infoKey struct{}

@@ -26,6 +26,12 @@ var (
 	zipMemory    = memoryLimiter{limit: maxZipMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
 )
 
+// definitionMemory limits the files of definitions that authors send or edit. One request can have three sets:
+// what was sent, the version that it began with, and the one to compare with.
+var definitionMemory = memoryLimiter{
+	limit: 3 * request.MaxPartsSize, now: time.Now, reservations: map[*Reservation]struct{}{},
+}
+
 // memoryLimiter limits the memory of the answers that are being sent. At the limit it disconnects the slowest client,
 // so that slow clients cannot block the others.
 type memoryLimiter struct {
@@ -54,6 +60,11 @@ func ReserveMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 // ReserveZipMemory is ReserveMemory for a ZIP file that is made while it is sent.
 func ReserveZipMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 	return zipMemory.reserve(c.Context().Conn(), size)
+}
+
+// ReserveDefinitionMemory is ReserveMemory for the files of a definition.
+func ReserveDefinitionMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
+	return definitionMemory.reserve(c.Context().Conn(), size)
 }
 
 func (a *memoryLimiter) reserve(conn net.Conn, size int64) (*Reservation, error) {

@@ -29,7 +29,6 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
-	"consort/shared/uws"
 )
 
 const (
@@ -65,7 +64,7 @@ func New(cfg Config) *Handlers { return &Handlers{cfg} }
 
 // AddRoutes adds the routes.
 func (h *Handlers) AddRoutes(root fiber.Router) {
-	r := root.Group("/api/v1")
+	r := strictRouter{root.Group("/api/v1")}
 	r.Get("/version", h.getVersion)
 	r.Get("/jobs", h.listJobs)
 	r.Post("/jobs/delete", h.deleteJobs)
@@ -83,8 +82,7 @@ func (h *Handlers) AddRoutes(root fiber.Router) {
 	r.Delete("/sites/:name", h.revokeSite)
 	h.addAccountRoutes(r)
 	h.addClusterRoutes(r)
-	r.Get("/definitions", h.listDefinitions)
-	r.Get("/definitions/:name", h.getDefinition)
+	h.addDefinitionRoutes(r)
 }
 
 func (h *Handlers) getVersion(c *fiber.Ctx) error {
@@ -97,14 +95,9 @@ func (h *Handlers) listJobs(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	q := jobs.Query{Limit: defaultLimit}
-	for _, p := range pairs {
-		if _, _, err := pairs.Single(p.Name); err != nil && p.Name != "phase" {
-			return err
-		}
-		if err := setFilter(&q, p.Name, p.Value); err != nil {
-			return err
-		}
+	q, err := request.JobQuery(pairs)
+	if err != nil {
+		return err
 	}
 
 	page, err := h.Jobs.Page(request.Context(c), request.Principal(c), q)
@@ -133,40 +126,6 @@ func (h *Handlers) deleteJobs(c *fiber.Ctx) error {
 		return err
 	}
 	return c.JSON(userapi.JobIDs{Jobs: deleted})
-}
-
-// setFilter applies one parameter of the query. It ignores unknown ones.
-func setFilter(q *jobs.Query, name, value string) (err error) {
-	switch name {
-	case "definition":
-		q.Definition = value
-	case "site":
-		q.Site = value
-	case "owner":
-		q.Owner = value
-	case "search":
-		q.Search = value
-	case "shared":
-		if q.Shared, err = strconv.ParseBool(value); err != nil {
-			return httperror.BadRequest("shared must be true or false")
-		}
-	case "phase":
-		p := uws.Phase(value)
-		if !p.Valid() {
-			return httperror.BadRequest(fmt.Sprintf("unknown phase %.40q; phases are %v", value, uws.Phases))
-		}
-		q.Phases = append(q.Phases, value)
-	case "after":
-		q.After, err = uws.ParseTime(value)
-	case "limit":
-		q.Limit, err = strconv.Atoi(value)
-		if err != nil || q.Limit < 1 || q.Limit > maxLimit {
-			return httperror.BadRequest(fmt.Sprintf("limit must be 1 to %d", maxLimit))
-		}
-	case "cursor":
-		q.Cursor = value
-	}
-	return err
 }
 
 // queryValue returns a parameter of the query, or "" if it is missing. It fails if the parameter is given more than
@@ -218,7 +177,7 @@ func (h *Handlers) getJob(c *fiber.Ctx) error {
 	if err := h.addSameResults(c, &view); err != nil {
 		return err
 	}
-	view.Reason = h.Scheduler.Explain(j.Job)
+	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
 	return c.JSON(view)
 }
 
@@ -360,37 +319,4 @@ func (h *Handlers) revokeSite(c *fiber.Ctx) error {
 		return err
 	}
 	return c.SendStatus(http.StatusNoContent)
-}
-
-func (h *Handlers) listDefinitions(c *fiber.Ctx) error {
-	p := request.Principal(c)
-	entries, err := h.Definitions.List(p)
-	if err != nil {
-		return err
-	}
-	list := userapi.DefinitionList{Definitions: []userapi.DefinitionSummary{}, Problems: h.Definitions.Problems(p)}
-	for _, e := range entries {
-		list.Definitions = append(list.Definitions, definitionView(c, e))
-	}
-	return c.JSON(list)
-}
-
-func (h *Handlers) getDefinition(c *fiber.Ctx) error {
-	name, err := request.Param(c, "name")
-	if err != nil {
-		return err
-	}
-	e, err := h.Definitions.Find(request.Principal(c), name)
-	if err != nil {
-		return err
-	}
-	source, err := h.Definitions.Source(e.Record)
-	if err != nil {
-		return err
-	}
-	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
-	for _, f := range e.Record.Files {
-		d.Files = append(d.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
-	}
-	return c.JSON(d)
 }

@@ -156,7 +156,7 @@ func definitionView(c *fiber.Ctx, d *definitions.Published) userapi.DefinitionSu
 	return userapi.DefinitionSummary{
 		Name: r.Name, Version: r.Version, Digest: r.Digest, Title: r.Title, Aliases: r.Aliases,
 		Published: timeOf(r.PublishedUs), URL: request.Base(c) + request.EscapePath("rest", r.Name),
-		Closed: d.Closed,
+		Closed: d.Closed, Status: r.StatusWord(), Notice: r.Notice(),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -44,11 +45,11 @@ func (h *Handlers) getDefinition(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-
-	size := int64(0)
-	for _, f := range published.Record.Files {
-		size += f.Size
+	if published.Record.IsDraft() && !strings.Contains(name, "@") {
+		return httperror.NotFound(fmt.Sprintf("%[1]s is not published yet; its newest draft is %[1]s@draft", name))
 	}
+
+	size := published.Record.Size()
 	if size > maxDefinition {
 		return &httperror.Error{
 			Status: http.StatusRequestEntityTooLarge, Code: "too-large",

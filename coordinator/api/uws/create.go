@@ -62,6 +62,9 @@ func (h *Handlers) createJob(c *fiber.Ctx) error {
 	}
 	linkEarlierJob(c, created.Earlier)
 	linkRetracted(c, created.Retracted)
+	if published, err := h.Definitions.Get(ref); err == nil && published.Record.Notice() != "" {
+		c.Set(userapi.DeprecatedHeader, "true")
+	}
 	return response.SeeOther(c, jobURL(c, name, created.ID))
 }
 

@@ -111,7 +111,7 @@ func readListRef(c *fiber.Ctx) (string, error) {
 		return "", err
 	}
 	_, version, versioned := strings.Cut(ref, "@")
-	if len(ref) > 2*ids.MaxName || (versioned && !ids.ValidVersion(version)) {
+	if len(ref) > 2*ids.MaxName || (versioned && version != ids.NewestDraft && !ids.ValidStoredVersion(version)) {
 		return "", definitions.ErrNotFound
 	}
 	return ref, nil

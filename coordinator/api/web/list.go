@@ -3,22 +3,18 @@ package web
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"html/template"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
-	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/uws"
@@ -43,42 +39,9 @@ var phaseGroups = []phaseGroup{
 	{"archived", "Archived", []uws.Phase{uws.Archived}, true},
 }
 
-// periods are the choices for the time of creation.
-var periods = []option{{"", "Any time"}, {"1d", "Last 24 hours"}, {"7d", "Last 7 days"}, {"30d", "Last 30 days"}}
-
-// option is a choice of a filter.
-type option struct{ Value, Title string }
-
-// filters are the filters of the list, as in its address.
-type filters struct {
-	Phase, Search, Code, Site, Since, Owner, Before string
-	Shared                                          string // "1": jobs of others that are shared with the user
-}
-
-// address returns the query of a list with these filters: "?" and what is set.
-func (f filters) address() string {
-	q := url.Values{}
-	for _, p := range []struct{ name, value string }{
-		{"phase", f.Phase}, {"q", f.Search}, {"code", f.Code}, {"site", f.Site}, {"since", f.Since}, {"owner", f.Owner},
-		{"shared", f.Shared}, {"before", f.Before},
-	} {
-		if p.value != "" {
-			q.Set(p.name, p.value)
-		}
-	}
-	return "?" + q.Encode()
-}
-
-// narrowed reports whether the filters leave out jobs, besides those of other phases.
-func (f filters) narrowed() bool {
-	f.Phase, f.Before = "", ""
-	return f != filters{}
-}
-
 // listPage is the list of jobs.
 type listPage struct {
 	Filters              filters
-	Periods              []option
 	Codes, Sites         []string
 	AllOwners            bool
 	CanBeShared          bool // anonymous users cannot get shares
@@ -155,7 +118,7 @@ func (h *Handlers) getJobsLive(c *fiber.Ctx) error {
 		topic = watch.All
 	}
 	refresh := time.Duration(0)
-	if f.Shared != "" {
+	if f.Shared() {
 		refresh = 10 * time.Second // the topic does not have the jobs of others
 	}
 	return h.Feeds.Stream(c, live.Source{
@@ -170,33 +133,6 @@ func (h *Handlers) getJobsLive(c *fiber.Ctx) error {
 		},
 		Refresh: refresh,
 	}, strings.Clone(c.Query("have")))
-}
-
-func readFilters(c *fiber.Ctx) (f filters, err error) {
-	query, err := request.Query(c)
-	if err != nil {
-		return f, err
-	}
-	for name, field := range map[string]*string{
-		"phase": &f.Phase, "q": &f.Search, "code": &f.Code, "site": &f.Site, "since": &f.Since, "owner": &f.Owner,
-		"shared": &f.Shared, "before": &f.Before,
-	} {
-		value, _, err := query.Single(name)
-		if err != nil {
-			return f, err
-		}
-		*field = strings.TrimSpace(value)
-	}
-	if f.Shared != "" && f.Shared != "1" {
-		return f, httperror.BadRequest("shared must be 1, or missing")
-	}
-	if !slices.ContainsFunc(phaseGroups, func(g phaseGroup) bool { return g.name == f.Phase }) {
-		return f, httperror.BadRequest(fmt.Sprintf("there is no phase %.40q", f.Phase))
-	}
-	if !slices.ContainsFunc(periods, func(o option) bool { return o.Value == f.Since }) {
-		return f, httperror.BadRequest(fmt.Sprintf("there is no period %.40q", f.Since))
-	}
-	return f, nil
 }
 
 // jobList makes the list for one user and some filters. It does not depend on the request.
@@ -220,29 +156,16 @@ func (l *jobList) allOwners() bool {
 
 // load reads the jobs.
 func (l *jobList) load(ctx context.Context) (*listPage, error) {
-	query := jobs.Query{
-		Definition: l.filters.Code, Site: l.filters.Site, Owner: l.filters.Owner, Search: l.filters.Search,
-		Cursor: l.filters.Before, Shared: l.filters.Shared != "",
+	query, err := l.filters.query()
+	if err != nil {
+		return nil, err
 	}
-	if days := strings.TrimSuffix(l.filters.Since, "d"); days != "" {
-		var n time.Duration
-		_, _ = fmt.Sscan(days, &n) // one of periods
-		query.After = time.Now().Add(-n * 24 * time.Hour)
-	}
-	for _, g := range phaseGroups {
-		if g.name == l.filters.Phase {
-			for _, p := range g.phases {
-				query.Phases = append(query.Phases, string(p))
-			}
-		}
-	}
-
 	found, err := l.Jobs.Page(ctx, l.user, query)
 	if err != nil {
 		return nil, err
 	}
 	p := &listPage{
-		Filters: l.filters, Periods: periods, AllOwners: l.allOwners(), CanBeShared: !l.user.Anonymous,
+		Filters: l.filters, AllOwners: l.allOwners(), CanBeShared: !l.user.Anonymous,
 		ConfirmURL: l.path("jobs", "confirm"),
 		CodesURL:   l.root + "/",
 	}
@@ -250,27 +173,23 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 		return nil, err
 	}
 	if found.Next != "" {
-		older := l.filters
-		older.Before = found.Next
-		p.Older = older.address()
+		p.Older = l.filters.with("cursor", found.Next).address()
 	}
-	if l.filters.Before != "" {
-		newest := l.filters
-		newest.Before = ""
-		p.Newest = newest.address()
+	if query.Cursor != "" {
+		p.Newest = l.filters.with("cursor", "").address()
 	}
 	if p.Tabs, err = l.tabs(ctx); err != nil {
 		return nil, err
 	}
 	p.Empty = emptyList{
-		Show: len(p.Rows) == 0, NoJobs: !l.filters.narrowed() && l.filters.Phase == "", Searching: found.Next != "",
+		Show: len(p.Rows) == 0, NoJobs: !l.filters.narrowed() && len(query.Phases) == 0, Searching: found.Next != "",
 		AllURL: l.path("jobs"), CodesURL: l.root + "/", Older: p.Older,
 	}
 	return p, nil
 }
 
 func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
-	counts, err := l.Jobs.Counts(ctx, l.user, l.filters.Owner)
+	counts, err := l.Jobs.Counts(ctx, l.user, l.filters.Get("owner"))
 	if err != nil {
 		return nil, err
 	}
@@ -279,16 +198,13 @@ func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
 		total += int64(n)
 	}
 
-	f := l.filters
-	f.Owner = ""
-	hasCounts := !f.narrowed() // the counters know only phase and owner
+	hasCounts := !l.filters.with("owner", "").narrowed() // the counters know only phase and owner
 	var tabs []tab
 	for _, g := range phaseGroups {
-		link := l.filters
-		link.Phase, link.Before = g.name, ""
+		link := l.filters.with("phase", g.name).with("cursor", "")
 		t := tab{
 			URL: link.address(), Title: g.title, HasCount: hasCounts && g.name != "archived",
-			Current: g.name == l.filters.Phase,
+			Current: g.name == l.filters.Get("phase"),
 		}
 		for _, p := range g.phases {
 			t.Count += int64(counts[string(p)])
@@ -401,6 +317,9 @@ func (h *Handlers) addChoices(c *fiber.Ctx, p *listPage) error {
 	}
 	for _, d := range published {
 		p.Codes = append(p.Codes, d.Record.Name)
+	}
+	if chosen := p.Filters.Get("definition"); chosen != "" && !slices.Contains(p.Codes, chosen) {
+		p.Codes = append(p.Codes, chosen) // withdrawn, or with a version
 	}
 	sites, err := h.Sites.List(request.Context(c), request.Principal(c))
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package web has the web pages for astronomers. Its subpackages have the two large ones:
+// Package web has the web pages for astronomers. Its subpackages have the large ones:
 //
 //	codes.go    /                first page: the codes, and what needs attention
 //	list.go     /jobs            jobs
@@ -10,6 +10,7 @@
 //	password.go /password        sets or changes a password
 //	codeform    /codes/<name>    form of a code
 //	jobpage     /jobs/<id>       one job
+//	authorpage  /publish         publishing of codes
 //
 // Each page has a Go type with all that it shows, and a template in the folder templates. Package page has the layout of
 // all pages, and package live their updates.

@@ -28,7 +28,8 @@ func TestLogin(t *testing.T) {
 	coordtest.CheckHas(t, wrong.Text(), "This token is not valid", `value="/jobs"`)
 
 	for next, want := range map[string]string{
-		"/jobs?q=a": "/jobs?q=a", "": "/", "//evil.example": "/", "https://evil.example/": "/", `/\evil.example`: "/", "jobs": "/",
+		"/jobs?search=a": "/jobs?search=a", "": "/", "//evil.example": "/", "https://evil.example/": "/",
+		`/\evil.example`: "/", "jobs": "/",
 	} {
 		if got := b.Submit("/login", "token", coordtest.Alice, "next", next); got != want {
 			t.Errorf("after a login, %q leads to %q, want %q", next, got, want)
@@ -55,7 +56,7 @@ func TestLogin(t *testing.T) {
 func TestLoginNeeded(t *testing.T) {
 	n := coordtest.New(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
 	b := coordtest.NewBrowser(t, n)
-	for _, path := range []string{"/", "/jobs?q=a"} {
+	for _, path := range []string{"/", "/jobs?search=a"} {
 		a := b.Send(coordtest.Request{Method: "GET", Path: path})
 		if want := "/login?next=" + url.QueryEscape(path); a.Status != 303 || a.Header.Get("Location") != want {
 			t.Errorf("%s: status %d, location %q, want %q", path, a.Status, a.Header.Get("Location"), want)
@@ -69,7 +70,7 @@ func TestLoginNeeded(t *testing.T) {
 func TestErrorPage(t *testing.T) {
 	b := coordtest.NewBrowser(t, coordtest.New(t))
 	coordtest.CheckHas(t, b.Open(404, "/nothing"), "<h1>Not found</h1>")
-	coordtest.CheckHas(t, b.Open(400, "/jobs?phase=%3Cscript%3E"), "There is no phase &#34;&lt;script&gt;&#34;")
+	coordtest.CheckHas(t, b.Open(400, "/jobs?phase=%3Cscript%3E"), "Unknown phase &#34;&lt;script&gt;&#34;")
 }
 
 func TestJobList(t *testing.T) {
@@ -87,14 +88,15 @@ func TestJobList(t *testing.T) {
 		t.Error("the newest job is not the first one")
 	}
 	for query, want := range map[string]string{
-		"q=night": one, "q=day": two, "q=" + one[:12]: one, "phase=waiting": two, "phase=draft": one, "q=3&code=probe": one,
+		"search=night": one, "search=day": two, "search=" + one[:12]: one, "phase=waiting": two, "phase=draft": one,
+		"search=3&definition=probe": one,
 	} {
 		page := alice.Open(200, "/jobs?"+query)
 		if ids := idsIn(page); len(ids) != 1 || ids[0] != want {
 			t.Errorf("%s: jobs %v, want %s", query, ids, want)
 		}
 	}
-	coordtest.CheckHas(t, alice.Open(200, "/jobs?q=nothing"), "No job matches")
+	coordtest.CheckHas(t, alice.Open(200, "/jobs?search=nothing"), "No job matches")
 	if ids := idsIn(bob.Open(200, "/jobs")); len(ids) != 0 {
 		t.Errorf("bob sees %v", ids)
 	}
@@ -179,8 +181,8 @@ func TestPublicPath(t *testing.T) {
 		c.PublicURL, c.Auth.Anonymous = "https://example.org/consort", false
 	})
 	b := coordtest.NewBrowser(t, n)
-	a := b.Send(coordtest.Request{Method: "GET", Path: "/jobs?q=a"})
-	next := "/consort/jobs?q=a"
+	a := b.Send(coordtest.Request{Method: "GET", Path: "/jobs?search=a"})
+	next := "/consort/jobs?search=a"
 	if want := "/consort/login?next=" + url.QueryEscape(next); a.Header.Get("Location") != want {
 		t.Errorf("location %q, want %q", a.Header.Get("Location"), want)
 	}

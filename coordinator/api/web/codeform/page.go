@@ -1,6 +1,7 @@
 package codeform
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -72,7 +73,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
 		Button: "Run " + f.code.Name, Expect: f.expectation(), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
-		Closed: f.published.Closed,
+		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()),
 	}
 	errors := map[string]string{}
 	for _, problem := range problems {

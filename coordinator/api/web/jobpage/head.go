@@ -15,6 +15,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/ids"
 	"consort/shared/uws"
 )
 
@@ -23,6 +24,7 @@ type jobHead struct {
 	Phase, Title        string
 	CodeURL, Code       string
 	Version, ID         string
+	CodeNotice          string // why this version is deprecated or withdrawn
 	Status              string // "running for" with Since, or "completed" with At
 	Since, At           time.Time
 	RunURL, AgainURL    string // "" if the user cannot do this
@@ -41,7 +43,10 @@ func (v *jobView) head(d *jobData) jobHead {
 	code := d.Job.Job.Definition
 	h := jobHead{
 		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Code: code, Version: d.DefinitionVersion,
-		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"),
+		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
+	}
+	if ids.IsDraft(d.DefinitionVersion) {
+		h.CodeURL = v.path("codes", code+"@"+ids.NewestDraft)
 	}
 	since := func(status string, us int64) { h.Status, h.Since = status, time.UnixMicro(us) }
 	switch phase := d.phase(); {
@@ -69,7 +74,7 @@ func (v *jobView) head(d *jobData) jobHead {
 		h.RunURL = v.path("jobs", d.Id, "run")
 	}
 	if d.phase().Final() {
-		h.AgainURL = v.path("codes", code) + "?from=" + d.Id
+		h.AgainURL = h.CodeURL + "?from=" + d.Id
 	}
 	h.AgainIsBest = d.phase() == uws.Error
 	h.CanDelete = isDraft || d.phase().Final()

@@ -1,0 +1,89 @@
+package request
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/jobs"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// JobQueryNames are the parameters of a list of jobs, in the JSON API and on the page.
+var JobQueryNames = []string{
+	"label", "search", "param", "input", "definition", "phase", "site", "owner", "shared", "after", "before",
+	"limit", "cursor",
+}
+
+// Limits of a list of jobs.
+const (
+	maxPageJobs         = 500
+	maxParameterFilters = 20
+)
+
+// JobQuery reads the filters of a list of jobs. An empty value is no filter, because forms send all their fields.
+func JobQuery(pairs Pairs) (q jobs.Query, err error) {
+	if err := pairs.CheckNames(JobQueryNames...); err != nil {
+		return q, err
+	}
+	for name, value := range pairs.All() {
+		name = strings.ToLower(name)
+		if _, _, err := pairs.Single(name); err != nil && name != "phase" && name != "param" {
+			return q, err
+		}
+		if value == "" {
+			continue
+		}
+		if err := setFilter(&q, name, value); err != nil {
+			return q, httperror.BadRequest(err.Error())
+		}
+	}
+	return q, nil
+}
+
+func setFilter(q *jobs.Query, name, value string) (err error) {
+	switch name {
+	case "label":
+		q.Label = value
+	case "search":
+		q.Search = value
+	case "input":
+		q.Input = value
+	case "definition":
+		q.Definition, q.Version, _ = strings.Cut(value, "@")
+	case "site":
+		q.Site = value
+	case "owner":
+		q.Owner = value
+	case "cursor":
+		q.Cursor = value
+	case "after":
+		q.After, err = userapi.ParseTimeOrAge(value, time.Now())
+	case "before":
+		q.Before, err = userapi.ParseTimeOrAge(value, time.Now())
+	case "param":
+		parameter, wanted, ok := strings.Cut(value, "=")
+		if !ok || parameter == "" || len(q.Parameters) == maxParameterFilters {
+			return fmt.Errorf("param must have the form NAME=VALUE, and can be given %d times", maxParameterFilters)
+		}
+		q.Parameters = append(q.Parameters, userapi.Field{Name: parameter, Value: wanted})
+	case "phase":
+		if !uws.Phase(value).Valid() {
+			return fmt.Errorf("unknown phase %.40q; phases are %v", value, uws.Phases)
+		}
+		q.Phases = append(q.Phases, value)
+	case "shared":
+		if q.Shared, err = strconv.ParseBool(value); err != nil {
+			return errors.New("shared must be true or false")
+		}
+	case "limit":
+		if q.Limit, err = strconv.Atoi(value); err != nil || q.Limit < 1 || q.Limit > maxPageJobs {
+			return fmt.Errorf("limit must be 1 to %d", maxPageJobs)
+		}
+	}
+	return err
+}

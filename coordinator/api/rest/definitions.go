@@ -1,0 +1,158 @@
+package rest
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"strconv"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/response"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+)
+
+func (h *Handlers) addDefinitionRoutes(r fiber.Router) {
+	r.Get("/definitions", h.listDefinitions)
+	r.Post("/definitions", h.publishDefinition)
+	r.Get("/definitions/:name", h.getDefinition)
+	r.Get("/definitions/:name/files/:sha256", h.getDefinitionFile)
+	r.Put("/definitions/:name/status", h.setDefinitionStatus)
+}
+
+func (h *Handlers) listDefinitions(c *fiber.Ctx) error {
+	p := request.Principal(c)
+	entries, err := h.Definitions.List(p)
+	if err != nil {
+		return err
+	}
+	list := userapi.DefinitionList{Definitions: []userapi.DefinitionSummary{}, Problems: h.Definitions.Problems(p)}
+	for _, e := range entries {
+		list.Definitions = append(list.Definitions, definitionView(c, e))
+	}
+	return c.JSON(list)
+}
+
+// findDefinition returns the definition in the path.
+func (h *Handlers) findDefinition(c *fiber.Ctx) (*definitions.Published, error) {
+	name, err := request.Param(c, "name")
+	if err != nil {
+		return nil, err
+	}
+	return h.Definitions.Find(request.Principal(c), name)
+}
+
+func (h *Handlers) getDefinition(c *fiber.Ctx) error {
+	e, err := h.findDefinition(c)
+	if err != nil {
+		return err
+	}
+	source, err := h.Definitions.Source(e.Record)
+	if err != nil {
+		return err
+	}
+	versions, err := h.Definitions.Versions(request.Principal(c), e.Record.Name)
+	if err != nil {
+		return err
+	}
+
+	d := userapi.Definition{DefinitionSummary: definitionView(c, e), Content: e.Definition, Source: string(source)}
+	for _, f := range e.Record.Files {
+		d.Files = append(d.Files, userapi.DefinitionFile{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+	}
+	for _, v := range versions {
+		d.Versions = append(d.Versions, userapi.DefinitionVersion{
+			Version: v.Version, Status: v.StatusWord(), Reason: v.StatusReason, Published: timeOf(v.PublishedUs),
+		})
+	}
+	return c.JSON(d)
+}
+
+func (h *Handlers) getDefinitionFile(c *fiber.Ctx) error {
+	e, err := h.findDefinition(c)
+	if err != nil {
+		return err
+	}
+	for _, f := range e.Record.Files {
+		if f.Sha256 != c.Params("sha256") {
+			continue
+		}
+		file, err := h.Definitions.Open(f)
+		if err != nil {
+			return err
+		}
+		return response.SendFile(c, &jobs.File{Reader: file, Name: path.Base(f.Path), SHA256: f.Sha256, Size: f.Size})
+	}
+	return httperror.NotFound("the definition has no file with this SHA-256")
+}
+
+// publishDefinition needs no idempotency key: the same files give the same version.
+func (h *Handlers) publishDefinition(c *fiber.Ctx) error {
+	p := request.Principal(c)
+	if err := h.Definitions.AllowUpload(p); err != nil {
+		return err
+	}
+	query, err := request.Query(c)
+	if err != nil {
+		return err
+	}
+	text, given, err := query.Single("draft")
+	draft, wrong := strconv.ParseBool(text)
+	if err != nil || given && wrong != nil {
+		return cmp.Or(err, httperror.BadRequest("draft must be true or false"))
+	}
+
+	memory, err := response.ReserveDefinitionMemory(c, request.PartsSize(c))
+	if err != nil {
+		return err
+	}
+	defer memory.Release()
+	bundle, err := readBundle(c)
+	if err != nil {
+		return err
+	}
+	e, err := h.Definitions.Upload(request.Context(c), p, bundle, draft)
+	if err != nil {
+		return err
+	}
+	return c.JSON(userapi.Publication{
+		DefinitionSummary: definitionView(c, e), Sites: h.Scheduler.Sites(jobs.Plan(p, e, jobs.Request{}).Needs()),
+	})
+}
+
+// readBundle reads a form with one part for each file. The name of a part is the path of its file.
+func readBundle(c *fiber.Ctx) (*definition.Bundle, error) {
+	parts, err := request.ReadParts(c)
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{}
+	for _, part := range parts {
+		if _, repeated := files[part.Name]; repeated {
+			return nil, httperror.BadRequest(fmt.Sprintf("the file %.100q is given more than once", part.Name))
+		}
+		files[part.Name] = part.Data
+	}
+	bundle, err := definition.FromFiles(files)
+	if err != nil {
+		return nil, httperror.BadRequest(fmt.Sprintf("%.4000s", err))
+	}
+	return bundle, nil
+}
+
+func (h *Handlers) setDefinitionStatus(c *fiber.Ctx) error {
+	name, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+	var r userapi.DefinitionStatus
+	if err := request.JSON(c, maxBody, &r); err != nil {
+		return err
+	}
+	return sendSaved(c, false, h.Definitions.SetStatus(request.Context(c), request.Principal(c), name, r.Status, r.Reason))
+}

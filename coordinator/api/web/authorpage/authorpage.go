@@ -1,0 +1,86 @@
+// Package authorpage has the pages at /publish, on which authors do what "consort definition" does:
+//
+//	authorpage.go  the codes of an author, and the ways to begin a new one
+//	editor.go      the files of a definition: change, check, try and publish them
+//	version.go     a stored version: compare, download, export, deprecate and withdraw it
+//
+// The server keeps nothing of an open editor. Its form has all files, or names the stored version that has them.
+package authorpage
+
+import (
+	"embed"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
+	"consort/coordinator/definitions"
+	"consort/coordinator/scheduler"
+	"consort/shared/definition/starter"
+)
+
+//go:embed all:templates
+var templates embed.FS
+
+// Handlers answers the requests.
+type Handlers struct {
+	definitions *definitions.Service
+	scheduler   *scheduler.Scheduler
+	pages       *page.Templates
+}
+
+// New returns the handlers. It fails if a template has an error.
+func New(d *definitions.Service, s *scheduler.Scheduler) (*Handlers, error) {
+	pages, err := page.Parse(templates)
+	return &Handlers{definitions: d, scheduler: s, pages: pages}, err
+}
+
+// AddRoutes adds the routes.
+func (h *Handlers) AddRoutes(r fiber.Router) {
+	r.Get("/publish", h.onlyAuthors, h.getStart)
+	r.Post("/publish", h.onlyAuthors, h.postEditor)
+	r.Get("/publish/:code", h.onlyAuthors, h.withFiles(h.getVersion))
+	r.Get("/publish/:code/diff", h.onlyAuthors, h.withFiles(h.getDiff))
+	r.Get("/publish/:code/zip", h.onlyAuthors, h.withFiles(getZip))
+	r.Get("/publish/:code/opus", h.onlyAuthors, h.withFiles(getOPUS))
+	r.Post("/publish/:code/status", h.onlyAuthors, h.postStatus)
+}
+
+func (h *Handlers) onlyAuthors(c *fiber.Ctx) error {
+	if err := h.definitions.AllowUpload(request.Principal(c)); err != nil {
+		return err
+	}
+	return c.Next()
+}
+
+func (h *Handlers) send(c *fiber.Ctx, name, title string, content any) error {
+	return h.pages.Send(c, name, page.Page{Title: title, Section: "publish", Content: content})
+}
+
+// startPage is the first page for authors.
+type startPage struct {
+	Action string
+	Codes  []version
+}
+
+// getStart lists the codes of the author. With new=<name>, it opens the editor with an example.
+func (h *Handlers) getStart(c *fiber.Ctx) error {
+	if name := c.Query("new"); name != "" {
+		files, err := starter.Files(name)
+		if err != nil {
+			return httperror.BadRequest(err.Error())
+		}
+		return h.send(c, "editor", "New code", newEditor(c, &work{files: files}))
+	}
+
+	own, err := h.definitions.ListOwn(request.Principal(c))
+	if err != nil {
+		return err
+	}
+	p := startPage{Action: page.Path(c, "publish")}
+	for _, d := range own {
+		p.Codes = append(p.Codes, newVersion(c, d.Record))
+	}
+	return h.send(c, "start", "Publish", p)
+}

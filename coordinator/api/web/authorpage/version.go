@@ -1,0 +1,203 @@
+package authorpage
+
+import (
+	"archive/zip"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/response"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filediff"
+	"consort/shared/opus"
+)
+
+// version is a stored version in a list.
+type version struct {
+	*state.Definition
+	URL      string
+	Uploaded time.Time
+}
+
+func newVersion(c *fiber.Ctx, d *state.Definition) version {
+	return version{d, page.Path(c, "publish", d.Ref()), time.UnixMicro(d.PublishedUs)}
+}
+
+// stored is a version with its files in memory, until Release.
+type stored struct {
+	*definitions.Published
+	*response.Reservation
+	bundle *definition.Bundle
+}
+
+// load reads a version of a definition that the user may change.
+func (h *Handlers) load(c *fiber.Ctx, ref string) (*stored, error) {
+	found, err := h.definitions.Find(request.Principal(c), ref)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.definitions.AllowChange(request.Principal(c), found.Record.Name); err != nil {
+		return nil, err
+	}
+	s := &stored{Published: found}
+	if s.Reservation, err = response.ReserveDefinitionMemory(c, found.Record.Size()); err != nil {
+		return nil, err
+	}
+	files, err := h.definitions.Contents(found.Record)
+	if err == nil {
+		s.bundle, err = definition.FromFiles(files)
+	}
+	if err != nil {
+		s.Release()
+		return nil, err
+	}
+	return s, nil
+}
+
+// withFiles gives a handler the version in the path.
+func (h *Handlers) withFiles(handle func(*fiber.Ctx, *stored) error) fiber.Handler {
+	return func(c *fiber.Ctx) error {
+		ref, err := request.Param(c, "code")
+		if err != nil {
+			return err
+		}
+		s, err := h.load(c, ref)
+		if err != nil {
+			return err
+		}
+		defer s.Release()
+		return handle(c, s)
+	}
+}
+
+// versionPage shows one version, with all others.
+type versionPage struct {
+	This          version
+	All           []version
+	RunURL, Sites string
+	NotInOPUS     opus.Report
+	Editor        *editor
+}
+
+func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
+	user, files := request.Principal(c), s.bundle.Contents()
+	p := versionPage{
+		This: newVersion(c, s.Record), RunURL: page.Path(c, "codes", s.Record.Ref()),
+		Sites:  strings.Join(h.scheduler.Sites(jobs.Plan(user, s.Published, jobs.Request{}).Needs()), ", "),
+		Editor: newEditor(c, &work{files: files, base: s.Record.Ref(), baseFiles: files}),
+	}
+	all, err := h.definitions.Versions(user, s.Record.Name)
+	if err != nil {
+		return err
+	}
+	for _, d := range all {
+		p.All = append(p.All, newVersion(c, d))
+	}
+	if _, p.NotInOPUS, err = opus.Export(s.bundle); err != nil {
+		return err
+	}
+	return h.send(c, "version", s.Record.Ref(), p)
+}
+
+// difference shows what has changed since a stored version.
+type difference struct {
+	Old   version
+	Lines []diffLine
+}
+
+type diffLine struct {
+	Text           string
+	Added, Removed bool
+}
+
+func (h *Handlers) compare(c *fiber.Ctx, oldRef string, files map[string][]byte) (*difference, error) {
+	old, err := h.load(c, oldRef)
+	if err != nil {
+		return nil, err
+	}
+	defer old.Release()
+
+	d := &difference{Old: newVersion(c, old.Record)}
+	for line := range strings.Lines(filediff.Compare(old.bundle.Contents(), files)) {
+		if len(d.Lines) == maxDiffLines {
+			d.Lines = append(d.Lines, diffLine{Text: "There is more. See it with: consort definition diff"})
+			break
+		}
+		d.Lines = append(d.Lines, diffLine{line, line[0] == '+', line[0] == '-'})
+	}
+	return d, nil
+}
+
+// maxDiffLines is how many lines of a difference a page shows.
+const maxDiffLines = 5000
+
+func (h *Handlers) getDiff(c *fiber.Ctx, s *stored) error {
+	d, err := h.compare(c, s.Record.Name+"@"+c.Query("old"), s.bundle.Contents())
+	if err != nil {
+		return err
+	}
+	return h.send(c, "diff", "Changes in "+s.Record.Ref(), struct {
+		This       version
+		Difference *difference
+	}{newVersion(c, s.Record), d})
+}
+
+func getZip(c *fiber.Ctx, s *stored) error {
+	document, err := response.NewDocument(request.Context(c), func(w io.Writer) error {
+		archive := zip.NewWriter(w)
+		for _, f := range s.bundle.Files {
+			header := &zip.FileHeader{Name: s.Record.Name + "/" + f.Path, Modified: time.UnixMicro(s.Record.PublishedUs)}
+			file, err := archive.CreateHeader(header)
+			if err != nil {
+				return err
+			}
+			if _, err := file.Write(f.Data); err != nil {
+				return err
+			}
+		}
+		return archive.Close()
+	})
+	if err != nil {
+		return err
+	}
+	c.Attachment(s.Record.Name + "-" + s.Record.Version + ".zip")
+	return document.Send(c)
+}
+
+func getOPUS(c *fiber.Ctx, s *stored) error {
+	text, _, err := opus.Export(s.bundle) // the page of the version shows the report
+	if err != nil {
+		return err
+	}
+	c.Attachment(s.Record.Name + "_vot.xml")
+	return c.Send(text)
+}
+
+// postStatus deprecates or withdraws the version in the path, or all versions. It can be undone, so it does not ask.
+func (h *Handlers) postStatus(c *fiber.Ctx) error {
+	ref, err := request.Param(c, "code")
+	if err != nil {
+		return err
+	}
+	form, err := request.ParseForm(c, request.Limits{Form: 16 << 10, Value: 4 << 10}, nil)
+	if err != nil {
+		return err
+	}
+	field := func(name string) string { return strings.Join(form.TakeAll(name), " ") }
+	changed := ref
+	if field("all") != "" {
+		changed, _, _ = strings.Cut(ref, "@")
+	}
+	err = h.definitions.SetStatus(request.Context(c), request.Principal(c), changed, field("status"), field("reason"))
+	if err != nil {
+		return err
+	}
+	return page.SeeOther(c, page.Path(c, "publish", ref))
+}

@@ -1,0 +1,81 @@
+package web
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/jobs"
+)
+
+// filters are the filters of the list that have a value, as in its address. They are those of the JSON API, and phase
+// can also be the name of a tab.
+type filters struct{ url.Values }
+
+func readFilters(c *fiber.Ctx) (filters, error) {
+	f := filters{url.Values{}}
+	pairs, err := request.Query(c)
+	if err != nil {
+		return f, err
+	}
+	pairs = slices.DeleteFunc(pairs, func(p request.Pair) bool { return p.Name == "have" }) // of live updates
+	if err := pairs.CheckNames(request.JobQueryNames...); err != nil {
+		return f, err
+	}
+	for name, value := range pairs.All() {
+		if value = strings.TrimSpace(value); value != "" {
+			f.Add(strings.ToLower(name), value)
+		}
+	}
+	_, err = f.query()
+	return f, err
+}
+
+// query returns the query for this moment: a time can be given as an age.
+func (f filters) query() (jobs.Query, error) {
+	var pairs request.Pairs
+	for name, values := range f.Values {
+		for _, value := range values {
+			tab := slices.IndexFunc(phaseGroups, func(g phaseGroup) bool { return name == "phase" && g.name == value })
+			if tab < 0 {
+				pairs = append(pairs, request.Pair{Name: name, Value: value})
+				continue
+			}
+			for _, phase := range phaseGroups[tab].phases {
+				pairs = append(pairs, request.Pair{Name: name, Value: string(phase)})
+			}
+		}
+	}
+	return request.JobQuery(pairs)
+}
+
+// with returns the filters with another value; "" removes a filter.
+func (f filters) with(name, value string) filters {
+	changed := filters{maps.Clone(f.Values)}
+	if changed.Del(name); value != "" {
+		changed.Set(name, value)
+	}
+	return changed
+}
+
+// address returns the query of a list with these filters: "?" and what is set.
+func (f filters) address() string { return "?" + f.Encode() }
+
+// narrowed reports whether the filters leave out jobs, besides those of other phases.
+func (f filters) narrowed() bool { return len(f.with("phase", "").with("cursor", "").Values) > 0 }
+
+// Shared reports whether the list has the jobs that others share with the user.
+func (f filters) Shared() bool {
+	shared, _ := strconv.ParseBool(f.Get("shared"))
+	return shared
+}
+
+// HasMore reports whether one of the filters is set that the page hides at first.
+func (f filters) HasMore() bool {
+	return slices.ContainsFunc([]string{"label", "param", "input", "after", "before"}, f.Has)
+}

@@ -1,0 +1,85 @@
+package userapi
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"consort/shared/definition"
+)
+
+// DeprecatedHeader is "true" in the answer to a new job whose version of the definition is deprecated.
+const DeprecatedHeader = "Consort-Deprecated"
+
+// DefinitionVersion is one version or draft of a definition.
+type DefinitionVersion struct {
+	Version   string    `json:"version"`
+	Status    string    `json:"status"`
+	Reason    string    `json:"reason,omitempty"`
+	Published time.Time `json:"published"`
+}
+
+// Publication is the response to POST /api/v1/definitions[?draft=true]. The request is a multipart form with one part
+// for each file, whose name is the path of the file.
+type Publication struct {
+	DefinitionSummary
+	Sites []string `json:"sites,omitempty"` // that are online and can run it
+}
+
+// DefinitionStatus is the body of PUT /api/v1/definitions/{name}[@version]/status.
+type DefinitionStatus struct {
+	Status string `json:"status"` // deprecated or withdrawn; published undoes both
+	Reason string `json:"reason,omitempty"`
+}
+
+// Publish uploads a definition. Repeating it changes nothing.
+func (c *Client) Publish(ctx context.Context, b *definition.Bundle, draft bool) (*Publication, error) {
+	var uploads []Upload
+	for _, f := range b.Files {
+		uploads = append(uploads, Upload{Input: f.Path, FileName: f.Path, Content: bytes.NewReader(f.Data), Size: f.Size})
+	}
+	form, err := multipartForm(nil, uploads)
+	if err != nil {
+		return nil, err
+	}
+	p := new(Publication)
+	return p, c.do(ctx, &request{
+		method: http.MethodPost, path: APIPrefix + "/definitions", query: url.Values{"draft": {strconv.FormatBool(draft)}},
+		header: http.Header{"Content-Type": {form.contentType}, "Accept": {"application/json, " + ProblemType}},
+		body:   form.reader, length: form.length, repeatable: true, consume: c.decodeInto(p),
+	})
+}
+
+// SetDefinitionStatus changes name@version, or all versions of a name.
+func (c *Client) SetDefinitionStatus(ctx context.Context, ref string, s DefinitionStatus) error {
+	return c.sendJSON(ctx, http.MethodPut, "/definitions/"+url.PathEscape(ref)+"/status", s, nil)
+}
+
+// Bundle fetches the files of a definition. It checks their paths and the digest.
+func (c *Client) Bundle(ctx context.Context, d *Definition) (*definition.Bundle, error) {
+	folder := APIPrefix + "/definitions/" + url.PathEscape(d.Name+"@"+d.Version) + "/files/"
+	contents, left := map[string][]byte{}, int64(definition.MaxTotalSize)
+	for _, f := range d.Files {
+		err := c.do(ctx, &request{
+			method: http.MethodGet, path: folder + url.PathEscape(f.SHA256), repeatable: true,
+			consume: func(resp *http.Response) (err error) {
+				contents[f.Path], err = io.ReadAll(io.LimitReader(resp.Body, left))
+				return err
+			},
+		})
+		if err != nil {
+			return nil, fmt.Errorf("fetch %s: %w", f.Path, err)
+		}
+		left -= int64(len(contents[f.Path]))
+	}
+	b, err := definition.FromFiles(contents)
+	if err == nil && b.Digest != d.Digest {
+		return nil, fmt.Errorf("files of %s: %w", d.Name, ErrHash)
+	}
+	return b, err
+}
