@@ -28,6 +28,7 @@ const stopTimeout = 5 * time.Second
 type serverFlags struct {
 	data, http, sftp, peer, metrics, config, token, logLevel string
 	definitions                                              []string
+	publish                                                  bool
 }
 
 func newDevCommand() *cobra.Command {
@@ -62,6 +63,8 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 	flags.StringVar(&f.peer, "peer", "", "`address` for other coordinators")
 	flags.StringVar(&f.metrics, "metrics", "127.0.0.1:0", "`address` of /metrics, /healthz and /readyz")
 	flags.StringArrayVar(&f.definitions, "definitions", nil, "`folder` with more job definitions; repeatable")
+	flags.BoolVar(&f.publish, "publish", false,
+		"without --token: let everybody on this machine publish codes, which then run under your account")
 	flags.StringVar(&f.token, "token", "", "require this bearer `token` from every client")
 	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, authority and definitions")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
@@ -110,7 +113,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 	cfg = coordinator.Config{
 		HTTP: f.http, SFTP: f.sftp, Metrics: f.metrics, LocalOnly: true, Cluster: coordinator.ClusterConfig{Peer: f.peer},
 		Definitions: []definitions.Folder{exampleFolder()}, Version: telemetry.Version().Version, Logger: logger,
-		Auth:     auth.Config{Anonymous: true, AnonymousOperator: true},
+		Auth:     auth.Config{Anonymous: true, AnonymousOperator: true, AnonymousAuthor: f.publish},
 		Webhooks: notify.Webhooks{Local: true},
 	}
 	if f.config != "" {

@@ -76,7 +76,7 @@ func TestDevKeepsThePolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if got, want := start(), mine+"\n[[allow]]\ndefinition = \"many\"\nversion = [\"*\"]\n"; got != want {
+		if got, want := start(), mine+"\n[[allow]]\ndefinition = \"many\"\nversion = [\"*\"]\ndrafts = true\n"; got != want {
 			t.Errorf("the policy is now\n%s", got)
 		}
 	}

@@ -120,7 +120,7 @@ type devServer struct {
 var readyPattern = regexp.MustCompile(`^ready http=(\S+) sftp=(\S+) peer=\S+ metrics=(\S+)$`)
 
 // startDev builds the program and starts it on free ports. bin/consort is a script that sets the address of the server.
-func startDev(t *testing.T) *devServer {
+func startDev(t *testing.T, flags ...string) *devServer {
 	t.Helper()
 	d := &devServer{dir: t.TempDir()}
 	program := filepath.Join(d.dir, "consort")
@@ -138,6 +138,7 @@ func startDev(t *testing.T) *devServer {
 
 	d.cmd = exec.Command(program, "dev", "--data", filepath.Join(d.dir, "data"),
 		"--http", "127.0.0.1:0", "--sftp", "127.0.0.1:0", "--metrics", "127.0.0.1:0")
+	d.cmd.Args = append(d.cmd.Args, flags...)
 	d.cmd.Stderr = t.Output()
 	stdout, err := d.cmd.StdoutPipe()
 	if err != nil {

@@ -9,11 +9,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
+	"time"
 
 	"consort/agent"
 	"consort/agent/policy"
 	"consort/coordinator"
 	"consort/shared/atomicfile"
+	"consort/shared/retry"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry"
 	"consort/shared/userapi"
@@ -27,9 +30,10 @@ type localSite struct {
 	token     string
 	logger    *slog.Logger
 
-	cancel context.CancelFunc
-	ended  chan struct{}
-	err    error
+	cancel    context.CancelFunc
+	following sync.WaitGroup
+	ended     chan struct{}
+	err       error
 }
 
 // siteName is the name of the site of "consort dev".
@@ -54,21 +58,40 @@ func (s *localSite) start(ctx context.Context) error {
 	cfg.Logger = s.logger.With("part", "agent")
 	cfg.Hide = []string{s.hiddenDir}
 
-	list, err := client.Definitions(ctx)
-	if err != nil {
-		return err
+	allowAll := func(ctx context.Context) error {
+		list, err := client.Definitions(ctx)
+		if err != nil {
+			return err
+		}
+		return allowPublished(cfg.Policy, list.Definitions)
 	}
-	if err := allowPublished(cfg.Policy, list.Definitions); err != nil {
+	allowed := s.server.DefinitionsVersion()
+	if err := allowAll(ctx); err != nil {
 		return fmt.Errorf("write the local site's policy: %w", err)
 	}
 
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.cancel, s.ended = cancel, make(chan struct{})
+	s.following.Go(func() { s.followDefinitions(run, allowed, allowAll) })
 	go func() {
 		defer close(s.ended)
 		s.err = agent.Run(run, cfg)
 	}()
 	return nil
+}
+
+// followDefinitions calls allowAll after each change of the definitions, until ctx ends.
+func (s *localSite) followDefinitions(ctx context.Context, allowed uint64, allowAll func(context.Context) error) {
+	for retry.Sleep(ctx, time.Second) == nil {
+		now := s.server.DefinitionsVersion()
+		if now == allowed {
+			continue
+		}
+		allowed = now
+		if err := allowAll(ctx); err != nil && ctx.Err() == nil {
+			s.logger.Warn("cannot add new definitions to the local site's policy", "error", err)
+		}
+	}
 }
 
 // loadOrEnrol loads the agent's configuration. At the first start, it enrols the site before.
@@ -108,7 +131,7 @@ func (s *localSite) writePolicy() error {
 }
 
 // firstPolicy is the policy of a new site. Inputs may come from every public address.
-const firstPolicy = `# What may run at the site of "consort dev". You can change this file. Each start adds a rule for
+const firstPolicy = `# What may run at the site of "consort dev". You can change this file. The server adds a rule for
 # every published definition that is not named here, and changes nothing else. To forbid a definition, put # before each
 # line of its rule.
 
@@ -129,7 +152,8 @@ func allowPublished(path string, definitions []userapi.DefinitionSummary) error 
 	for _, d := range definitions {
 		named := regexp.MustCompile(`definition\s*=\s*["']` + regexp.QuoteMeta(d.Name) + `["']`)
 		if !named.Match(text) {
-			text = fmt.Appendf(text, "\n[[allow]]\ndefinition = %q\nversion = [%q]\n", d.Name, policy.AnyVersion)
+			text = fmt.Appendf(text, "\n[[allow]]\ndefinition = %q\nversion = [%q]\ndrafts = true\n",
+				d.Name, policy.AnyVersion)
 		}
 	}
 	if _, err := policy.Parse(path, text); err != nil || len(text) == before {
@@ -154,6 +178,7 @@ func (s *localSite) stop() error {
 		return nil
 	}
 	s.cancel()
+	s.following.Wait()
 	<-s.ended
 	return s.err
 }

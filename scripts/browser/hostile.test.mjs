@@ -25,7 +25,7 @@ play("names, parameters, logs and results of a hostile job", async (open) => {
   await page.getByRole("link", { name: "<script>alert('title')</script>" }).first().waitFor();
   for (const path of [
     "/codes/hostile", `/codes/hostile?from=${jobs[0].id}`, `/codes/hostile?text=${encodeURIComponent(vector)}`,
-    "/jobs", `/jobs?q=${encodeURIComponent(vector)}`, `/jobs/confirm?do=delete&job=${jobs[0].id}`,
+    "/jobs", `/jobs?search=${encodeURIComponent(vector)}`, `/jobs/confirm?do=delete&job=${jobs[0].id}`,
     ...jobs.flatMap((job) => [job.path, `${job.path}?log=stdout`, `${job.path}?log=stderr&find=%3C`]),
   ]) {
     await page.goto(path);

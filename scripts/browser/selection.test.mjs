@@ -11,7 +11,7 @@ const named = (page, label) => page.getByRole("main").getByRole("link", { name: 
 play("delete two jobs of a list, and only these", async (open) => {
   const [first, second, kept] = await Promise.all(
     ["first", "second", "kept"].map((name) => run("probe", { RUNID: `selection ${name}` })));
-  const page = await open({ path: "/jobs?q=selection" });
+  const page = await open({ path: "/jobs?search=selection" });
   await choose(page, first);
   await choose(page, second);
   await page.getByRole("button", { name: "Delete…" }).click();
@@ -31,7 +31,7 @@ play("delete two jobs of a list, and only these", async (open) => {
   await page.getByRole("button", { name: "Delete 2 jobs" }).click();
 
   await page.waitForURL("**/jobs");
-  await page.goto("/jobs?q=selection");
+  await page.goto("/jobs?search=selection");
   await rowOf(page, kept).waitFor();
   await rowOf(page, late).waitFor();
   assert.equal(await rowOf(page, first).or(rowOf(page, second)).count(), 0);

@@ -58,7 +58,7 @@ play("two users do not see each other's jobs", async (open) => {
   const own = await submit("probe", { RUNID: "of bob" }, { ...guarded, user: "bob" });
   await page.locator(`#${own.id}`).waitFor();
   assert.equal(await page.locator(`#${done.id}, #${running.id}, #${other.id}`).count(), 0);
-  await page.goto("/jobs?q=alice");
+  await page.goto("/jobs?search=alice");
   await page.getByText("No job matches").waitFor();
   await abort(running);
 });

@@ -1,10 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,10 +18,12 @@ import (
 )
 
 func (a *App) definitionCommand() *cobra.Command {
-	cmd := commandGroup("definition", "List the codes that can be run; check your own job definitions",
+	cmd := commandGroup("definition", "List the codes that can be run; try and publish your own",
 		`A job definition describes a code: its parameters and inputs, how it is started, and its outputs.`,
 		a.definitionListCommand(), a.definitionShowCommand(), a.lintCommand(),
-		a.definitionCloseCommand(), a.definitionOpenCommand(), a.definitionAdviceCommand())
+		a.definitionCloseCommand(), a.definitionOpenCommand(), a.definitionAdviceCommand(),
+		a.initCommand(), a.tryCommand(), a.publishCommand(), a.definitionDiffCommand(), a.deprecateCommand(),
+		a.withdrawCommand(), a.importCommand(), a.exportCommand())
 	cmd.Aliases = []string{"definitions", "def"}
 	return cmd
 }
@@ -55,8 +57,8 @@ operators see the reason on standard error.`,
 				return err
 			}
 			for _, d := range list.Definitions {
-				if d.Closed != "" {
-					a.notify("%s.", d.Closed)
+				if text := cmp.Or(d.Closed, d.Notice); text != "" {
+					a.notify("%s.", text)
 				}
 			}
 			return nil
@@ -67,10 +69,13 @@ operators see the reason on standard error.`,
 
 func (a *App) definitionShowCommand() *cobra.Command {
 	var source bool
+	var files string
 	cmd := command("show NAME[@VERSION]", "Show the parameters, inputs and outputs of a code",
-		`Show the parameters, inputs and outputs of a code. With --source, print its definition.toml.`,
+		`Show the parameters, inputs and outputs of a code, and its versions. With --source, print its definition.toml.
+With --files, write all its files into a folder.`,
 		`  consort definition show periodogram
-  consort definition show periodogram@1.0.0 --source > definition.toml`,
+  consort definition show periodogram@1.0.0 --source > definition.toml
+  consort definition show periodogram --files periodogram`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()
 			if err != nil {
@@ -85,16 +90,22 @@ func (a *App) definitionShowCommand() *cobra.Command {
 				return err
 			}
 			switch {
+			case files != "":
+				bundle, err := c.Bundle(cmd.Context(), d)
+				if err != nil {
+					return err
+				}
+				return a.writeFolder(files, bundle.Contents())
 			case source:
-				out, closeOut := a.rawOutput()
-				_, err := io.WriteString(out, d.Source)
-				return errors.Join(err, closeOut())
+				return a.printRaw(d.Source)
 			case a.output == jsonFormat:
 				return a.printJSON(d)
 			}
 			return a.printDefinition(d)
 		})
 	cmd.Flags().BoolVar(&source, "source", false, "print definition.toml instead")
+	cmd.Flags().StringVar(&files, "files", "", "write the files of the code into this `folder` instead")
+	cmd.MarkFlagsMutuallyExclusive("source", "files")
 	cmd.ValidArgsFunction = a.completeDefinitions()
 	return cmd
 }
@@ -107,6 +118,7 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 	err = a.printFacts([][2]string{
 		{"definition", d.Name + " " + d.Version},
 		{"title", d.Title},
+		{"status", d.Status},
 		{"closed", d.Closed},
 		{"description", content.Description},
 		{"aliases", strings.Join(d.Aliases, ", ")},
@@ -151,7 +163,16 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		a.printSection("Parameters (-p NAME=VALUE)", parameterHeading, parameters),
 		a.printSection("Inputs (-f NAME=@FILE)", []string{"NAME", "HOW MANY", "FROM", "TYPE", "DESCRIPTION"}, inputs),
 		a.printSection("Outputs", []string{"NAME", "HOW MANY", "TYPE", "DESCRIPTION"}, outputs),
+		a.printVersions(d),
 	)
+}
+
+func (a *App) printVersions(d *userapi.Definition) error {
+	var rows [][]string
+	for _, v := range d.Versions {
+		rows = append(rows, []string{v.Version, v.Status, timeText(v.Published), v.Reason})
+	}
+	return a.printSection("Versions", []string{"VERSION", "STATUS", "UPLOADED (UTC)", "REASON"}, rows)
 }
 
 // howMany returns the number of files that an input accepts, such as "1..5". For optional inputs this includes 0.
@@ -215,6 +236,8 @@ type lintResult struct {
 	Errors  []lintError `json:"errors,omitempty"`
 	// Warnings do not prevent publication.
 	Warnings []string `json:"warnings,omitempty"`
+
+	bundle *definition.Bundle // nil if there are errors
 }
 
 type lintError struct {
@@ -289,7 +312,7 @@ func lint(given string) lintResult {
 	bundle, err := loadDefinition(dir)
 	if err == nil {
 		l.Name, l.Version, l.Digest = bundle.Definition.Name, bundle.Definition.Version, bundle.Digest
-		l.Warnings = bundle.Definition.Warnings()
+		l.Warnings, l.bundle = bundle.Definition.Warnings(), bundle
 		return l
 	}
 	if errors.Is(err, fs.ErrNotExist) {

@@ -55,8 +55,7 @@ func (a *App) findJob(ctx context.Context, c *userapi.Client, text string) (*use
 
 func (a *App) jobListCommand() *cobra.Command {
 	var (
-		q     userapi.JobQuery
-		after string
+		f     jobFilter
 		limit int
 	)
 	cmd := command("ls", "List jobs, newest first",
@@ -64,21 +63,13 @@ func (a *App) jobListCommand() *cobra.Command {
 		`  consort job ls
   consort job ls --phase QUEUED --phase EXECUTING
   consort job ls --shared
+  consort job ls --label 'night-*' -p clip=2 --input lc.csv --after 7d
   consort job ls --search "m31 survey"
   consort job ls --definition periodogram --after 2026-01-01 --limit 0 -o json`,
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
-			for i, p := range q.Phases {
-				q.Phases[i] = strings.ToUpper(p)
-				if _, err := uws.ParsePhase(q.Phases[i]); err != nil {
-					return usageError(cmd, "--phase: %v", err)
-				}
-			}
-			if after != "" {
-				t, err := uws.ParseTime(after)
-				if err != nil {
-					return usageError(cmd, "--after: %v", err)
-				}
-				q.After = t
+			q, err := f.parse(cmd)
+			if err != nil {
+				return err
 			}
 			if limit < 0 {
 				return usageError(cmd, "--limit %d: must be 0 (all) or greater", limit)
@@ -87,17 +78,8 @@ func (a *App) jobListCommand() *cobra.Command {
 		})
 	cmd.Aliases = []string{"list"}
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
-	flags := cmd.Flags()
-	flags.StringArrayVar(&q.Phases, "phase", nil, "only jobs in this `phase`; repeatable")
-	flags.StringVar(&q.Definition, "definition", "", "only jobs of the definition `name`")
-	flags.StringVar(&q.Search, "search", "",
-		"only jobs with these `words` in the label, the definition or an input's file name, or with this id or SHA-256")
-	flags.StringVar(&q.Site, "site", "", "only jobs at the site with this `name`")
-	flags.StringVar(&q.Owner, "owner", "", "only jobs of this `user`; for operators")
-	flags.BoolVar(&q.Shared, "shared", false, "jobs of others that are shared with you, instead of your own")
-	flags.StringVar(&after, "after", "", "only jobs created after this `time`, such as 2026-01-31 or 2026-01-31T12:00Z")
-	flags.IntVar(&limit, "limit", 50, "maximum number of jobs; 0: all")
-	must(cmd.RegisterFlagCompletionFunc("definition", a.completeDefinitions()))
+	a.addFilterFlags(cmd, &f)
+	cmd.Flags().IntVar(&limit, "limit", 50, "maximum number of jobs; 0: all")
 	return cmd
 }
 
@@ -112,26 +94,17 @@ func (a *App) listJobs(ctx context.Context, q userapi.JobQuery, limit int, limit
 	}
 	defer c.Close()
 
-	jobs := []userapi.Summary{}
-	for {
-		q.Limit = maxPage
-		if limit > 0 {
-			q.Limit = min(maxPage, limit-len(jobs))
-		}
-		page, err := c.Jobs(ctx, q)
-		if err != nil {
-			return err
-		}
-		jobs = append(jobs, page.Jobs...)
-		q.Cursor = page.Next
-		if page.Next == "" || limit > 0 && len(jobs) >= limit {
-			break
-		}
+	jobs, more, err := readJobs(ctx, c, q, limit)
+	if err != nil {
+		return err
 	}
-
-	if q.Cursor != "" && !limitChosen {
+	if more && !limitChosen {
 		defer a.notify("There are more jobs. List them with a higher --limit (0: all).")
 	}
+	return a.printJobs(jobs, q.Shared)
+}
+
+func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 	if a.output == jsonFormat {
 		return a.printJSON(jobs)
 	}
@@ -141,7 +114,7 @@ func (a *App) listJobs(ctx context.Context, q userapi.JobQuery, limit int, limit
 	}
 	rows := make([][]string, len(jobs))
 	isOfAnother := func(j userapi.Summary) bool { return j.Owner != jobs[0].Owner }
-	showOwner := q.Shared || slices.ContainsFunc(jobs, isOfAnother) // operators and auditors see the jobs of all users
+	showOwner = showOwner || slices.ContainsFunc(jobs, isOfAnother) // operators and auditors see the jobs of all users
 	for i, j := range jobs {
 		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, j.Reason}
 		if showOwner {
@@ -205,6 +178,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 	return a.printFacts([][2]string{
 		{"job", j.ID},
 		{"definition", j.Definition + " " + j.DefinitionVersion},
+		{"warning", j.DefinitionNotice},
 		{"label", j.Label},
 		{"owner", j.Owner},
 		{"phase", j.Phase},
@@ -350,39 +324,64 @@ func (a *App) jobRunCommand() *cobra.Command {
 }
 
 func (a *App) jobAbortCommand() *cobra.Command {
-	cmd := a.eachJobCommand("abort ID...", "End jobs before they are complete",
+	var f jobFilter
+	cmd := command("abort ID...", "End jobs before they are complete",
 		`End jobs. Each becomes ABORTED at once, and its site stops the code. Jobs that have ended do not change.`,
-		`  consort job abort j01ke5nz`, "is ended",
-		func(ctx context.Context, c *userapi.Client, job *userapi.Job) error { return c.Abort(ctx, job.Ref()) })
+		"  consort job abort j01ke5nz\n  consort job abort --label night-42", f.idsOrFilters,
+		func(cmd *cobra.Command, args []string) error { return a.abortJobs(cmd, &f, args) })
 	cmd.Aliases = []string{"cancel"}
+	a.acceptConfirmedFilters(cmd, &f)
 	return cmd
 }
 
-func (a *App) jobDeleteCommand() *cobra.Command {
-	cmd := command("rm ID...", "Delete jobs with their files",
-		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
-
-Of the provenance, only the part that results of other jobs depend on remains.`,
-		`  consort job rm j01ke5nz`, argumentCount(1, -1), a.deleteJobs)
-	cmd.Aliases = []string{"delete"}
-	return cmd
-}
-
-// deleteJobs finds all jobs first, so that a wrong id deletes nothing.
-func (a *App) deleteJobs(cmd *cobra.Command, args []string) error {
+func (a *App) abortJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	var found []string
-	for _, text := range args {
-		job, err := a.findJob(cmd.Context(), c, text)
-		if err != nil {
-			a.notify("No job was deleted.")
-			return err
+	hasEnded := func(j userapi.Summary) bool { return uws.Phase(j.Phase).Final() }
+	jobs, err := a.selectJobs(cmd, c, f, args, selection{verb: "abort", confirm: true, skip: hasEnded})
+	if err != nil {
+		return err
+	}
+	for _, job := range jobs {
+		if err := c.Abort(cmd.Context(), job.Ref()); err != nil {
+			return fmt.Errorf("job %s: %w", job.ID, err)
 		}
+		a.notify("%s is ended.", job.ID)
+	}
+	return nil
+}
+
+func (a *App) jobDeleteCommand() *cobra.Command {
+	var f jobFilter
+	cmd := command("rm ID...", "Delete jobs with their files",
+		`Delete jobs with their inputs, results and logs. Running jobs are stopped. This cannot be undone.
+
+Of the provenance, only the part that results of other jobs depend on remains.`,
+		"  consort job rm j01ke5nz\n  consort job rm --phase ERROR --before 30d", f.idsOrFilters,
+		func(cmd *cobra.Command, args []string) error { return a.deleteJobs(cmd, &f, args) })
+	cmd.Aliases = []string{"delete"}
+	a.acceptConfirmedFilters(cmd, &f)
+	return cmd
+}
+
+func (a *App) deleteJobs(cmd *cobra.Command, f *jobFilter, args []string) error {
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	jobs, err := a.selectJobs(cmd, c, f, args, selection{verb: "delete", confirm: true})
+	if err != nil {
+		a.notify("No job was deleted.")
+		return err
+	}
+	var found []string
+	for _, job := range jobs {
 		found = append(found, job.ID)
 	}
 	slices.Sort(found)

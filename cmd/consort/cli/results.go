@@ -64,42 +64,83 @@ func (a *App) resultsListCommand() *cobra.Command {
 	return cmd
 }
 
+// getFlags are the flags of results get.
+type getFlags struct {
+	jobFilter
+	dir     string
+	replace bool
+}
+
 func (a *App) resultsGetCommand() *cobra.Command {
-	var (
-		dir     string
-		replace bool
-	)
+	var f getFlags
 	cmd := command("get ID [RESULT...]", "Fetch results of a job",
 		`Fetch results of a job into a folder: all of them, or those that you name ("result" is the main one). A collection
 gets its own folder. The path of each file is printed on standard output.
 
 Every file is checked against its SHA-256. After an interruption, run the same command again: it continues where it
 stopped. Existing files are only overwritten with --replace. Names that could lead out of the folder, and hidden names,
-are changed.`,
+are changed.
+
+With filters, the results of each job go into a folder with its id, and all arguments are names of results.`,
 		`  consort job results get j01ke5nz -d out
   consort job results get j01ke5nz result
-  consort job results get j01ke5nz images -d out --replace`,
-		argumentCount(1, -1), func(cmd *cobra.Command, args []string) error {
-			c, err := a.client()
-			if err != nil {
-				return err
+  consort job results get j01ke5nz images -d out --replace
+  consort job results get --label night-42 -d out`,
+		func(cmd *cobra.Command, args []string) error {
+			if f.isSet() {
+				return nil
 			}
-			defer c.Close()
-			job, err := a.findJob(cmd.Context(), c, args[0])
-			if err != nil {
-				return err
-			}
-			wanted, err := chooseResults(job, args[1:])
-			if err != nil {
-				return err
-			}
-			a.warnIncomplete(job)
-			return a.fetchResults(cmd.Context(), c, job, wanted, dir, replace)
-		})
-	cmd.Flags().StringVarP(&dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
-	cmd.Flags().BoolVar(&replace, "replace", false, "overwrite existing files that have different content")
+			return f.idsOrFilters(cmd, args)
+		}, func(cmd *cobra.Command, args []string) error { return a.getResults(cmd, &f, args) })
+	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "overwrite existing files that have different content")
 	must(cmd.MarkFlagDirname("dir"))
+	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd
+}
+
+func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error {
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var ids []string
+	if !f.isSet() {
+		ids, names = names[:1], names[1:]
+	}
+	jobs, err := a.selectJobs(cmd, c, &f.jobFilter, ids, selection{verb: "fetch the results of"})
+	if err != nil || f.dryRun {
+		return err
+	}
+
+	var files []fetchedFile
+	var lacking error // a job without results does not stop the others
+	for _, selected := range jobs {
+		job, err := c.Job(cmd.Context(), selected.ID)
+		if err != nil {
+			return err
+		}
+		wanted, err := chooseResults(job, names)
+		if err != nil {
+			lacking = errors.Join(lacking, err)
+			continue
+		}
+		a.warnIncomplete(job)
+		dir := f.dir
+		if f.isSet() {
+			dir = filepath.Join(dir, userapi.SafeName(job.ID))
+		}
+		fetched, err := a.fetchResults(cmd.Context(), c, job, wanted, dir, f.replace)
+		if err != nil {
+			return err
+		}
+		files = append(files, fetched...)
+	}
+	if a.output == jsonFormat && (lacking == nil || len(files) > 0) {
+		return errors.Join(a.printJSON(files), lacking)
+	}
+	return lacking
 }
 
 // chooseResults returns the named results of a job, or all if there are no names.
@@ -175,13 +216,13 @@ type fetchedFile struct {
 
 func (a *App) fetchResults(
 	ctx context.Context, c *userapi.Client, job *userapi.Job, wanted []userapi.Result, dir string, replace bool,
-) error {
+) ([]fetchedFile, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return fmt.Errorf("create the folder: %w", err)
+		return nil, fmt.Errorf("create the folder: %w", err)
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return fmt.Errorf("open the folder: %w", err)
+		return nil, fmt.Errorf("open the folder: %w", err)
 	}
 	defer root.Close()
 
@@ -203,13 +244,10 @@ func (a *App) fetchResults(
 	}
 	f.meter.clear()
 
-	if a.output == jsonFormat && err == nil {
-		return a.printJSON(f.files)
-	}
 	if errors.Is(err, context.Canceled) {
-		return &advice{err, "Interrupted. To continue, run the same command again."}
+		return nil, &advice{err, "Interrupted. To continue, run the same command again."}
 	}
-	return err
+	return f.files, err
 }
 
 func (f *resultDownload) fetchSingle(ctx context.Context, r userapi.Result) error {

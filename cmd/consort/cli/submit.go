@@ -23,14 +23,15 @@ import (
 type submitFlags struct {
 	parameters, inputs            []string
 	runID, duration, key, timeout string
-	notify                        string
+	notify, like                  string
+	unset                         []string
 	wait, draft, reuse, dryRun    bool
 	queue                         queueFlags
 }
 
 func (a *App) submitCommand() *cobra.Command {
 	var f submitFlags
-	cmd := command("submit NAME[@VERSION]", "Create a job and run it",
+	cmd := command("submit [NAME[@VERSION]]", "Create a job and run it",
 		`Create a job, upload its inputs, and run it. The job's id is printed on standard output.
 "consort definition show NAME" lists the parameters and inputs of a code.
 
@@ -40,6 +41,9 @@ Set inputs with -f:
   -f NAME=@FILE               a file on this machine; @- is standard input
   -f NAME=consort:JOB/RESULT  a result of an earlier job
   -f NAME=URL                 an http or https URL, which the site fetches
+
+With --like JOB, repeat a job except for what you give: the same version, parameters, inputs, resources, label and
+sites. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
 
 If the connection fails, the command retries and never creates a second job. To repeat a submission yourself, for
 example in a script that may run twice, use the same --key each time.
@@ -55,18 +59,33 @@ cannot, and how long such jobs usually wait: half of them, and 90 %. The exit st
   consort job submit fold -f series=https://archive.example.org/sunspots.csv -p period=11.0
   gunzip -c series.csv.gz | consort job submit periodogram -f series=@- --duration 30m
   consort job submit fold -f series=@sunspots.csv -p period=11.0 --reuse --wait
-  consort job submit probe --run-id night-42 --notify mail
+  consort job submit --like j01ke5nz -p clip=2
+  consort job submit probe --label night-42 --notify mail
   consort job submit probe --avoid-site meudon --priority 5
   consort job submit probe -p resource_memory=32GiB --dry-run
   id=$(consort job submit probe --draft) && consort job run "$id"`,
-		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
-			return a.submit(cmd, args[0], &f)
+		func(cmd *cobra.Command, args []string) error {
+			if f.like != "" {
+				return argumentCount(0, 1)(cmd, args)
+			}
+			return argumentCount(1, 1)(cmd, args)
+		}, func(cmd *cobra.Command, args []string) error {
+			return a.submit(cmd, strings.Join(args, ""), &f)
 		})
 	cmd.ValidArgsFunction = a.completeDefinitions()
+	f.add(cmd)
+	must(cmd.RegisterFlagCompletionFunc("like", a.completeJobs()))
+	return cmd
+}
+
+func (f *submitFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=URL and so on; repeatable")
-	flags.StringVar(&f.runID, "run-id", "", "`label` by which you find the job again (UWS runId)")
+	flags.StringVar(&f.like, "like", "", "repeat this `job`, except for what is given")
+	flags.StringArrayVar(&f.unset, "unset", nil, "with --like: do not repeat the parameter or input `name`; repeatable")
+	flags.StringVar(&f.runID, "label", "", "`text` by which you find the job again")
+	flags.StringVar(&f.runID, "run-id", "", "the same as --label, by its name in UWS: `text`")
 	flags.StringVar(&f.duration, "duration", "", "run limit: the longest `time` that the code may run, such as 30m or 2h")
 	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second submission with the same key creates no second job")
 	flags.StringVar(&f.notify, "notify", "", "`how` you hear that the job is done: mail or webhook")
@@ -76,7 +95,6 @@ cannot, and how long such jobs usually wait: half of them, and 90 %. The exit st
 	flags.StringVar(&f.timeout, "timeout", "", "with --wait: stop waiting after this `time`, such as 10m")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "create nothing: check the job, and show which sites could run it")
 	flags.BoolVar(&f.reuse, "reuse", false, "use the results of a completed job that did the same, if there is one")
-	return cmd
 }
 
 func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
@@ -100,12 +118,8 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	if err := f.check(cmd); err != nil {
 		return err
 	}
-	for _, p := range f.parameters {
-		key, value, ok := strings.Cut(p, "=")
-		if !ok || key == "" {
-			return usageError(cmd, "-p %s: expected NAME=VALUE", p)
-		}
-		s.Fields = append(s.Fields, userapi.Field{Name: key, Value: value})
+	if err := addParameters(cmd, f.parameters, &s); err != nil {
+		return err
 	}
 
 	c, err := a.client()
@@ -118,6 +132,13 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 	if err != nil {
 		return err
 	}
+	if f.like != "" {
+		closeCopies, err := a.addEarlierJob(cmd, c, f, &s)
+		defer closeCopies()
+		if err != nil {
+			return err
+		}
+	}
 
 	if f.dryRun {
 		return a.dryRun(ctx, c, &s, f.inputs)
@@ -127,9 +148,31 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		return adviseOperator(explainSubmitError(err, &s, missingAtSign(f.inputs, err)))
 	}
 	a.warnRetracted(&made)
+	a.warnDeprecated(ctx, c, &made)
 	a.reportReuse(ctx, c, &made, f.reuse)
-	name, _, _ = strings.Cut(name, "@")
+	name, _, _ = strings.Cut(s.Definition, "@")
 	return a.finishSubmit(ctx, c, userapi.Ref{Definition: name, ID: made.ID}, f, timeout)
+}
+
+// addParameters adds the parameters given with -p to a submission.
+func addParameters(cmd *cobra.Command, given []string, s *userapi.Submission) error {
+	for _, p := range given {
+		key, value, ok := strings.Cut(p, "=")
+		if !ok || key == "" {
+			return usageError(cmd, "-p %s: expected NAME=VALUE", p)
+		}
+		s.Fields = append(s.Fields, userapi.Field{Name: key, Value: value})
+	}
+	return nil
+}
+
+func (a *App) warnDeprecated(ctx context.Context, c *userapi.Client, made *userapi.Submitted) {
+	if !made.Deprecated {
+		return
+	}
+	if job, err := c.Job(ctx, made.ID); err == nil { // the job exists anyway, and "consort job get" has the same text
+		a.notify("Warning: %s", job.DefinitionNotice)
+	}
 }
 
 // check refuses flags that contradict each other.
@@ -137,6 +180,8 @@ func (f *submitFlags) check(cmd *cobra.Command) error {
 	switch {
 	case f.dryRun && (f.draft || f.wait || f.reuse):
 		return usageError(cmd, "--dry-run creates no job, so it cannot be used with --draft, --wait or --reuse")
+	case len(f.unset) > 0 && f.like == "":
+		return usageError(cmd, "--unset needs --like")
 	case f.draft && f.wait:
 		return usageError(cmd, "--draft and --wait cannot be used together: a draft does not run until you run it")
 	case f.draft && f.reuse:
@@ -243,6 +288,7 @@ func looksLikeFile(value string) bool {
 }
 
 // addInputs adds the inputs given with -f to a submission. The caller must call closeFiles, also after an error.
+// Without a server, c is nil.
 func (a *App) addInputs(
 	cmd *cobra.Command, c *userapi.Client, given []string, s *userapi.Submission,
 ) (closeFiles func(), err error) {
@@ -288,6 +334,9 @@ func completeReference(cmd *cobra.Command, c *userapi.Client, given, value strin
 			return "", usageError(cmd, "-f %s: to send the file, write -f %s=@%s", given, name, value)
 		}
 		return value, nil
+	}
+	if c == nil {
+		return "", usageError(cmd, "-f %s needs a server; fetch the result first, and give its file", given)
 	}
 	job, result, ok := strings.Cut(rest, "/")
 	if !ok || job == "" || result == "" {

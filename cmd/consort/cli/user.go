@@ -18,7 +18,8 @@ func (a *App) userCommand() *cobra.Command {
   operator         sees and changes everything
   auditor          sees everything and changes nothing, except its own tokens
   site-admin:SITE  manages one site
-  author:CODE      chooses who may use one code, and can always use it
+  author           publishes new codes, and gets author:CODE for each
+  author:CODE      publishes and withdraws versions of one code, chooses who may use it, and can always use it
 
 Only operators can list and change users. Users are never deleted, because their names stay on their jobs; disable them instead.`,
 		a.userListCommand(), a.userShowCommand(), a.userAddCommand(), a.userInviteCommand(), a.userSetCommand(),
@@ -110,7 +111,8 @@ type userFlags struct {
 func (f *userFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.fullName, "full-name", "", "full `name`")
 	flags.StringVar(&f.email, "email", "", "e-mail `address`")
-	flags.StringSliceVar(&f.roles, "role", nil, "`role`: operator, auditor, site-admin:SITE or author:CODE; can be repeated")
+	flags.StringSliceVar(&f.roles, "role", nil,
+		"`role`: operator, auditor, author, author:CODE or site-admin:SITE; repeatable")
 	flags.StringSliceVar(&f.groups, "group", nil, "`group`; can be repeated")
 	f.limitFlags.add(flags)
 }

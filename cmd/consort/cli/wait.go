@@ -18,6 +18,7 @@ import (
 
 func (a *App) waitCommand() *cobra.Command {
 	var timeout string
+	var f jobFilter
 	cmd := command("wait ID...", "Wait until jobs have ended",
 		`Wait until the jobs have ended, and show the phase, site and reason of each. Ctrl-C ends only the wait; the jobs
 continue.
@@ -29,32 +30,31 @@ Exit status:
   4  a job was ABORTED
   5  the time-out was reached`,
 		`  consort job wait j01ke5nz
+  consort job wait --label night-42
   consort job wait j01ke5nz j01ke5p0 --timeout 2h -o json`,
-		argumentCount(1, -1), func(cmd *cobra.Command, args []string) error {
+		f.idsOrFilters, func(cmd *cobra.Command, args []string) error {
 			var limit time.Duration
 			if err := flagDuration(cmd, "timeout", timeout, &limit); err != nil {
 				return err
 			}
-			return a.waitForJobs(cmd.Context(), args, limit)
+			return a.waitForJobs(cmd, &f, args, limit)
 		})
 	cmd.Flags().StringVar(&timeout, "timeout", "", "stop waiting after this `time`, such as 90s, 10m, 2h")
+	a.acceptFilters(cmd, &f)
 	return cmd
 }
 
-func (a *App) waitForJobs(ctx context.Context, args []string, limit time.Duration) error {
+func (a *App) waitForJobs(cmd *cobra.Command, f *jobFilter, args []string, limit time.Duration) error {
+	ctx := cmd.Context()
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 
-	var found []*userapi.Job
-	for _, text := range args {
-		job, err := a.findJob(ctx, c, text)
-		if err != nil {
-			return err
-		}
-		found = append(found, job)
+	found, err := a.selectJobs(cmd, c, f, args, selection{verb: "wait for"})
+	if err != nil || f.dryRun {
+		return err
 	}
 
 	var ended []*userapi.Job

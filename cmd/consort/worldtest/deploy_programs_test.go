@@ -39,7 +39,7 @@ func (d *dev) launch(t testing.TB, failpoint string) {
 	t.Helper()
 	consort, _ := programs(t)
 	argv := []string{consort, "dev", "--data", filepath.Join(d.dir, "data"), "--http", d.http, "--sftp", d.sftp,
-		"--log-level", "debug"}
+		"--log-level", "debug", "--publish"}
 	for _, folder := range append([]string{d.definitions}, d.more...) {
 		argv = append(argv, "--definitions", folder)
 	}

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/definition"
+	"consort/shared/definition/starter"
+	"consort/shared/filediff"
+	"consort/shared/opus"
+)
+
+func (a *App) initCommand() *cobra.Command {
+	var name string
+	cmd := command("init FOLDER", "Begin a job definition of your own",
+		`Write a job definition that works into a folder: a Python script that plots a light curve, and an input to try it
+with. Then change it for your code. No existing file is overwritten.`,
+		"  consort definition init light-curve\n  consort definition init . --name light-curve",
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
+			dir, err := filepath.Abs(args[0])
+			if err != nil {
+				return err
+			}
+			if name == "" {
+				name = filepath.Base(dir)
+			}
+			files, err := starter.Files(name)
+			if err != nil {
+				return usageError(cmd, "%v; set it with --name", err)
+			}
+			if err := a.writeFolder(args[0], files); err != nil {
+				return err
+			}
+			a.notify("Try it with: consort definition try %s -f curve=@%s", args[0], filepath.Join(args[0], "lc.csv"))
+			return nil
+		})
+	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")
+	return cmd
+}
+
+// writeFolder writes files into a folder and prints their paths. If one of them exists, it writes none.
+func (a *App) writeFolder(dir string, files map[string][]byte) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		if _, err := root.Lstat(name); err == nil {
+			return fmt.Errorf("%s exists, so nothing was written; choose another folder", filepath.Join(dir, name))
+		}
+	}
+	for i, name := range names {
+		err := errors.Join(root.MkdirAll(filepath.Dir(name), 0o777), root.WriteFile(name, files[name], 0o666))
+		if err != nil {
+			return err
+		}
+		names[i] = filepath.Join(dir, name)
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(names)
+	}
+	_, err = fmt.Fprintln(a.Out, safeText(strings.Join(names, "\n")))
+	return err
+}
+
+// readFolder reads a definition. The error has all its problems.
+func readFolder(path string) (*definition.Bundle, error) {
+	l := lint(path)
+	var problems []error
+	for _, e := range l.Errors {
+		problems = append(problems, errors.New(e.text))
+	}
+	return l.bundle, errors.Join(problems...)
+}
+
+// readBundle reads the definition in a folder. If there is no such folder, it fetches the one with this name.
+func (a *App) readBundle(ctx context.Context, pathOrName string) (*definition.Bundle, error) {
+	if _, err := os.Stat(pathOrName); err == nil || strings.Contains(pathOrName, "/") {
+		return readFolder(pathOrName)
+	}
+	return a.fetchBundle(ctx, pathOrName)
+}
+
+func (a *App) fetchBundle(ctx context.Context, ref string) (*definition.Bundle, error) {
+	c, err := a.client()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	d, err := c.Definition(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	return c.Bundle(ctx, d)
+}
+
+func (a *App) definitionDiffCommand() *cobra.Command {
+	return command("diff [OLD] NEW", "Show how the files of two versions of a code differ",
+		`Show how two job definitions differ. Each is a folder, or NAME[@VERSION] on the server. Without OLD, compare with the
+version that users get now.
+
+The exit status is 0 if all files are the same, and 1 if not.`,
+		"  consort definition diff ./light-curve\n  consort definition diff light-curve@1.0.0 light-curve@1.0.1",
+		argumentCount(1, 2), func(cmd *cobra.Command, args []string) error {
+			after, err := a.readBundle(cmd.Context(), args[len(args)-1])
+			if err != nil {
+				return err
+			}
+			read, old := a.fetchBundle, after.Definition.Name
+			if len(args) == 2 {
+				read, old = a.readBundle, args[0]
+			}
+			before, err := read(cmd.Context(), old)
+			if err != nil {
+				return err
+			}
+
+			if before.Digest == after.Digest {
+				a.notify("All files are the same.")
+				return nil
+			}
+			if err := a.printRaw(filediff.Compare(before.Contents(), after.Contents())); err != nil {
+				return err
+			}
+			return &statusError{status: exitFailure}
+		})
+}
+
+// printRaw prints the text of a file. It is changed only on a terminal.
+func (a *App) printRaw(text string) error {
+	out, closeOut := a.rawOutput()
+	_, err := io.WriteString(out, text)
+	return errors.Join(err, closeOut())
+}
+
+func (a *App) importCommand() *cobra.Command {
+	return command("import FILE FOLDER", "Make a job definition from a job description of OPUS",
+		`Convert a job description of OPUS, a VOTable, into a job definition in a folder. What could not be converted is
+reported on standard error. Nothing is published.`,
+		"  consort definition import ctbin_vot.xml ctbin",
+		argumentCount(2, 2), func(_ *cobra.Command, args []string) error {
+			f, err := os.Open(args[0])
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			files, report, err := opus.Import(f)
+			if err != nil {
+				return fmt.Errorf("%s: %w", args[0], err)
+			}
+			if err := a.writeFolder(args[1], files); err != nil {
+				return err
+			}
+			a.printConversion(report)
+			return nil
+		})
+}
+
+func (a *App) exportCommand() *cobra.Command {
+	return command("export FOLDER|NAME[@VERSION]", "Print a job definition as a job description of OPUS",
+		`Convert a job definition into a job description of OPUS, a VOTable. What could not be converted is reported on
+standard error.`,
+		"  consort definition export light-curve@1.0.0 > light-curve_vot.xml",
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
+			bundle, err := a.readBundle(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			text, report, err := opus.Export(bundle)
+			if err != nil {
+				return err
+			}
+			defer a.printConversion(report)
+			return a.printRaw(string(text))
+		})
+}
+
+func (a *App) printConversion(report opus.Report) {
+	if len(report) == 0 {
+		a.notify("Everything was converted.")
+		return
+	}
+	a.notify("Check what could not be converted as it is:")
+	for _, line := range report {
+		a.notify("  - %s", safeLine(line))
+	}
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/userapi"
+)
+
+func (a *App) publishCommand() *cobra.Command {
+	var draft bool
+	cmd := command("publish FOLDER", "Publish your code, or a new version of it",
+		`Upload definition.toml and the files that it lists. This needs the role author. Whoever publishes a name first is its
+author, and other authors cannot change it. NAME@VERSION is printed on standard output.
+
+A published version never changes: after a change, set a new version in definition.toml.
+
+With --draft, only the authors of the code can see and run it, as NAME@draft, and only at sites that allow drafts.
+You can upload many drafts of one version.`,
+		"  consort definition publish light-curve --draft\n  consort definition publish light-curve",
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
+			return a.publish(cmd.Context(), args[0], draft)
+		})
+	cmd.Flags().BoolVar(&draft, "draft", false, "upload a draft, which only you can run")
+	return cmd
+}
+
+func (a *App) publish(ctx context.Context, folder string, draft bool) error {
+	bundle, err := readFolder(folder)
+	if err != nil {
+		return err
+	}
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	p, err := c.Publish(ctx, bundle, draft)
+	if err != nil {
+		return err
+	}
+
+	ref := p.Name + "@" + p.Version
+	if p.Notice != "" {
+		return &advice{fmt.Errorf("these files are already published, and %s", p.Notice),
+			"To offer this version again: consort definition withdraw --undo " + ref}
+	}
+	a.notify("Uploaded. Run it with: consort job submit %s", ref)
+	if len(p.Sites) > 0 {
+		a.notify("These sites can run it: %s", strings.Join(p.Sites, ", "))
+	} else {
+		a.notify("Its jobs wait until a site allows it. Administrators of sites do that with: consort-agent allow %s", ref)
+	}
+	if current, err := c.Definition(ctx, p.Name); err == nil && !draft && current.Version != p.Version {
+		a.notify("Users who name no version still get %s, which is higher.", current.Version)
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(p)
+	}
+	_, err = fmt.Fprintln(a.Out, safeLine(ref))
+	return err
+}
+
+func (a *App) deprecateCommand() *cobra.Command {
+	return a.statusCommand("deprecate", "deprecated", "Warn the users of a version of your code",
+		`Mark a version of a code as one that should not be used any more. It still runs, and its users read your reason.`)
+}
+
+func (a *App) withdrawCommand() *cobra.Command {
+	return a.statusCommand("withdraw", "withdrawn", "Accept no more jobs of a version of your code",
+		`Accept no new jobs of a version of a code. Jobs that wait or run continue. Old jobs keep their results and their
+provenance, and show your reason.`)
+}
+
+// statusCommand makes a command that sets the status of versions.
+func (a *App) statusCommand(verb, status, short, long string) *cobra.Command {
+	change, undo := userapi.DefinitionStatus{Status: status}, false
+	cmd := command(verb+" NAME[@VERSION]", short, long+`
+
+NAME alone means all versions. Users who name no version get the highest one that is neither deprecated nor withdrawn,
+if there is one.`,
+		fmt.Sprintf(`  consort definition %[1]s light-curve@1.0.0 --reason "wrong unit of time; use 1.0.1"
+  consort definition %[1]s light-curve@1.0.0 --undo`, verb),
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
+			if undo {
+				change.Status = "published"
+			} else if change.Reason == "" {
+				return usageError(cmd, "give a --reason, which the users of the code will read")
+			}
+			return a.setStatus(cmd.Context(), args[0], change)
+		})
+	cmd.Flags().StringVar(&change.Reason, "reason", "", "`text` for the users of the code")
+	cmd.Flags().BoolVar(&undo, "undo", false, "offer the version again, without a warning")
+	cmd.ValidArgsFunction = a.completeDefinitions()
+	return cmd
+}
+
+func (a *App) setStatus(ctx context.Context, ref string, change userapi.DefinitionStatus) error {
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.SetDefinitionStatus(ctx, ref, change); err != nil {
+		return err
+	}
+
+	name, _, _ := strings.Cut(ref, "@")
+	d, err := c.Definition(ctx, name)
+	if err != nil {
+		return err
+	}
+	if d.Closed == "" {
+		a.notify("%s without a version now means %s.", d.Name, d.Version)
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(d.Versions)
+	}
+	return a.printVersions(d)
+}

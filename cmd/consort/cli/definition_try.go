@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/agent"
+	"consort/agent/attempt"
+	"consort/agent/policy"
+	"consort/shared/userapi"
+)
+
+// tryFlags are the flags of definition try.
+type tryFlags struct {
+	parameters, inputs []string
+	dir, policy        string
+}
+
+func (a *App) tryCommand() *cobra.Command {
+	var f tryFlags
+	cmd := command("try FOLDER", "Run your code on this machine, without a server",
+		`Run a job definition on this machine in the way that a site does, and check its outputs. What the code prints goes to
+standard error. The working folder is kept.
+
+The code runs under your account, without a sandbox. Of your environment variables it gets only PATH. With --policy, it
+gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun.
+
+The exit status is 3 if the job would have failed.`,
+		`  consort definition try light-curve -f curve=@lc.csv
+  consort definition try light-curve -f curve=@lc.csv -p clip=2 -d trial --policy policy.toml`,
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return a.try(cmd, args[0], &f) })
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
+	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE` or NAME=URL; repeatable")
+	flags.StringVarP(&f.dir, "dir", "d", "", "new `folder` for the files of the job (default: a temporary one)")
+	flags.StringVar(&f.policy, "policy", "", "`file` with the environment and software of a site")
+	return cmd
+}
+
+func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
+	job := agent.TryJob{Values: map[string][]string{}, Log: a.Err}
+	if a.quiet {
+		job.Log = io.Discard
+	}
+	if job.Bundle, err = readFolder(folder); err != nil {
+		return err
+	}
+	if job.Policy, err = a.tryPolicy(f.policy); err != nil {
+		return err
+	}
+
+	var s userapi.Submission
+	if err := addParameters(cmd, f.parameters, &s); err != nil {
+		return err
+	}
+	closeFiles, err := a.addInputs(cmd, nil, f.inputs, &s)
+	defer closeFiles()
+	if err != nil {
+		return err
+	}
+	for _, field := range s.Fields {
+		job.Values[field.Name] = append(job.Values[field.Name], field.Value)
+	}
+	for _, u := range s.Uploads {
+		content := io.NewSectionReader(u.Content, 0, u.Size)
+		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content})
+	}
+
+	if job.Dir, err = newTryFolder(f.dir); err != nil {
+		return err
+	}
+	tried, err := agent.Try(cmd.Context(), job)
+	if tried == nil {
+		return errors.Join(err, os.RemoveAll(job.Dir))
+	}
+	if failure, ok := errors.AsType[*attempt.Failure](err); ok {
+		err = &statusError{exitJobError, fmt.Sprintf("the job failed (class %s): %v", failure.Class, failure), err}
+	}
+	return errors.Join(err, a.printTried(tried))
+}
+
+// tryPolicy reads a policy. Without a file, the code finds the programs that the user finds.
+func (a *App) tryPolicy(file string) (*policy.Policy, error) {
+	if file != "" {
+		return policy.Load(file)
+	}
+	return &policy.Policy{
+		Environment: map[string]string{"PATH": cmp.Or(a.Getenv("PATH"), policy.DefaultPath)},
+		Fetch:       policy.Fetch{URLs: []string{"https://*/", "http://*/"}},
+	}, nil
+}
+
+// newTryFolder makes a folder that did not exist, so that no old file counts as an output.
+func newTryFolder(dir string) (_ string, err error) {
+	if dir == "" {
+		dir, err = os.MkdirTemp("", "consort-try-")
+	} else {
+		err = os.Mkdir(dir, 0o700)
+	}
+	if err != nil {
+		return "", fmt.Errorf("make a new folder for the job: %w", err)
+	}
+	return filepath.Abs(dir)
+}
+
+func (a *App) printTried(t *attempt.Tried) error {
+	if a.output == jsonFormat {
+		return a.printJSON(t)
+	}
+	facts := [][2]string{{"command", strings.Join(t.Command, " ")}, {"working folder", t.WorkDir}}
+	for _, s := range t.Software {
+		facts = append(facts, [2]string{"software", s.Name + " " + s.Version})
+	}
+	for _, o := range t.Outputs {
+		facts = append(facts, [2]string{"output " + o.Name, o.Path + " (" + bytesText(o.Size) + ")"})
+	}
+	return a.printFacts(facts)
+}
