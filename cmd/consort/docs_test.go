@@ -323,6 +323,9 @@ func TestKeysAreDocumented(t *testing.T) {
 	}
 }
 
+// tablesElsewhere has the folders of tables whose structs are in another package than that of their file.
+var tablesElsewhere = map[string]string{"files.s3": "coordinator/filestore/s3"}
+
 // tomlKeys lists the TOML keys of a struct: "a", "b.c" for tables and arrays of tables, "b.NAME.c" for tables whose
 // names the user chooses. It reads the source, because the type may not be exported.
 func tomlKeys(t *testing.T, dir, typ string) []string {
@@ -353,6 +356,10 @@ func tomlKeys(t *testing.T, dir, typ string) []string {
 			}
 			if id, ok := inner.(*ast.Ident); ok && structs[id.Name] != nil {
 				walk(prefix+name+suffix+".", structs[id.Name])
+				continue
+			}
+			if other, ok := inner.(*ast.SelectorExpr); ok && tablesElsewhere[prefix+name] != "" {
+				walk(prefix+name+".", structsOf(t, filepath.Join(repository, tablesElsewhere[prefix+name]))[other.Sel.Name])
 				continue
 			}
 			all = append(all, prefix+name)
