@@ -53,6 +53,9 @@ func (s *Server) enterOnce(ctx context.Context) error {
 	if err := s.nodes.Announce(ctx); err != nil {
 		return err
 	}
+	if err := s.allFiles.FetchDefinitions(ctx); err != nil {
+		s.cfg.Logger.Warn("fetch the files of definitions; will try again", "error", err)
+	}
 	err := s.accounts.AddConfigured(ctx, s.cfg.Auth.Tokens)
 	if err == nil && s.cfg.Auth.Anonymous && !s.cfg.Auth.AnonymousOperator && !s.cfg.UnlimitedAnonymous {
 		err = s.accounts.LimitAnonymous(ctx)

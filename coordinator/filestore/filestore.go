@@ -12,6 +12,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/state"
 )
 
 // Store has the files of a cluster. TestConformance shows what all implementations promise.
@@ -97,6 +98,38 @@ func (s *Service) Prepare(ctx context.Context, c *command.Command) error {
 	if content.IsUnreadable(err) {
 		return fmt.Errorf("%w: a file is not stored any more; send it again (%v)", command.ErrIncomplete, err)
 	}
+	return err
+}
+
+// FetchDefinitions copies the files of all definitions to this node's disk. A node does that before it is ready, because
+// it can do little without them. Run fetches those that cannot be read now.
+func (s *Service) FetchDefinitions(ctx context.Context) error {
+	var all []*state.Definition
+	err := s.records.State.View(func(v *state.View) (err error) {
+		all, err = v.AllDefinitionVersions()
+		return err
+	})
+	for _, d := range all {
+		for _, f := range d.Files {
+			if err := CopyToDisk(ctx, s, s.disk, f.Sha256); err != nil && !content.IsUnreadable(err) {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+// CopyToDisk copies a file of a store to this node's disk, unless it is there.
+func CopyToDisk(ctx context.Context, from Store, disk *content.Store, sum string) error {
+	if _, err := disk.Stat(sum); err == nil {
+		return nil
+	}
+	f, err := from.Open(sum)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = disk.Put(ctx, f, f.Size())
 	return err
 }
 

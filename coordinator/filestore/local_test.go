@@ -50,6 +50,13 @@ func (w *world) uploadMany(node, n int) (files []file) {
 	return files
 }
 
+func TestReadyNodesHaveDefinitions(t *testing.T) {
+	withLocal(t, 3, func(w *world) {
+		w.stop(0)
+		w.nodes[2].Create("trial")
+	})
+}
+
 func TestRepair(t *testing.T) {
 	withLocal(t, 3, func(w *world) {
 		small, big, begun := w.upload(0, random(10)), w.upload(0, random(large)), time.Now()

@@ -9,6 +9,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"consort/coordinator/content"
+	"consort/coordinator/filestore"
 	"consort/shared/retry"
 )
 
@@ -59,15 +60,7 @@ func (s *Store) fetchIfDefinition(ctx context.Context, sum string) {
 	if ctx.Err() != nil || !s.cfg.Records.Everywhere(sum) {
 		return
 	}
-	if _, err := s.cfg.Disk.Stat(sum); err == nil {
-		return
-	}
-	f, err := s.Open(sum)
-	if err == nil {
-		defer f.Close()
-		_, err = s.cfg.Disk.Put(ctx, f, f.Size())
-	}
-	if errors.Is(err, content.ErrAway) {
+	if err := filestore.CopyToDisk(ctx, s, s.cfg.Disk, sum); errors.Is(err, content.ErrAway) {
 		s.cfg.Hints.Add(sum)
 	}
 }
