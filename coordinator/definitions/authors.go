@@ -67,7 +67,7 @@ func (s *Service) CheckUpload(p auth.Principal, b *definition.Bundle, draft bool
 		return err
 	}
 	d := b.Definition
-	switch _, err := s.Get(d.Name); {
+	switch known, err := s.Get(d.Name); {
 	case errors.Is(err, ErrNotFound):
 		if err := s.guard.Allow(p, auth.AddDefinition, auth.Cluster); err != nil {
 			return fmt.Errorf("%w: %s is a new name, which needs the role author", err, d.Name)
@@ -75,6 +75,8 @@ func (s *Service) CheckUpload(p auth.Principal, b *definition.Bundle, draft bool
 		return nil
 	case err != nil:
 		return err
+	case known.Record.Name != d.Name:
+		return fmt.Errorf("%w: %s is an alias of another definition; choose another name", ErrRefused, d.Name)
 	}
 	if err := s.AllowChange(p, d.Name); err != nil {
 		return fmt.Errorf("%w; for a code of your own, choose another name", err)

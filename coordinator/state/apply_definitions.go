@@ -84,7 +84,7 @@ func (t *tx) checkAliases(c *command.PublishDefinition) *command.Result {
 		return refuse(command.Result_EXISTS, "%s is an alias of another definition", c.Name)
 	}
 	for _, alias := range c.Aliases {
-		if owner, ok := t.getBytes(keyAlias(alias)); ok && string(owner) != c.Name {
+		if owner, ok := t.getBytes(keyAlias(strings.ToLower(alias))); ok && string(owner) != c.Name {
 			return refuse(command.Result_EXISTS, "alias %s belongs to another definition", alias)
 		}
 		if lower := strings.ToLower(alias); alias == c.Name || lower != c.Name && t.hasDefinition(lower) {
@@ -98,6 +98,9 @@ func (t *tx) addVersion(d *Definition) {
 	t.put(keyDefinition(d.Name, d.Version), d)
 	for _, alias := range d.Aliases {
 		t.putBytes(keyAlias(alias), []byte(d.Name))
+		if lower := strings.ToLower(alias); lower != d.Name { // or another code could get a name that looks the same
+			t.putBytes(keyAlias(lower), []byte(d.Name))
+		}
 	}
 	for _, f := range d.Files {
 		t.addReference(definitionHolder(d.Digest), f.Sha256, f.Size)

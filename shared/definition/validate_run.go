@@ -29,6 +29,8 @@ func pathProblem(p string) string {
 		return "must contain only printable characters, and no backslash"
 	case p == ReservedDir || strings.HasPrefix(p, ReservedDir+"/"):
 		return ReservedDir + " is reserved"
+	case strings.Contains("/"+strings.ToLower(p)+"/", "/.git/"): // git would run its commands for whoever reads the code
+		return "must not be in .git"
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ const publish = "definition publish"
 
 func TestAuthorsOwnTheirCodes(t *testing.T) {
 	w := newWorld(t)
-	first := folder(t, source("mine", "1", `aliases = ["Old_Name", "old"]`), "")
+	first := folder(t, source("mine", "1", `aliases = ["Old_Name", "old", "Future"]`), "")
 	second := folder(t, source("mine", "2", ""), "")
 	w.bob.want(6, "needs the role author", publish, first)
 	w.Want(401, w.upload("", "/api/v1/definitions"))
@@ -33,8 +33,10 @@ func TestAuthorsOwnTheirCodes(t *testing.T) {
 	w.bob.want(6, "only the authors of mine", publish, second)
 	w.bob.want(6, "only the authors of mine", publish, second, "--draft")
 	w.bob.want(6, "only the authors of probe", publish, folder(t, source("probe", "9", ""), ""))
-	w.bob.want(6, "choose another name", publish, folder(t, source("old", "9", ""), ""))
-	for _, alias := range []string{"mine", "Mine", "old"} {
+	for _, name := range []string{"old", "future"} {
+		w.operator.want(1, "is an alias", publish, folder(t, source(name, "1", ""), ""))
+	}
+	for _, alias := range []string{"mine", "Mine", "old", "OLD_NAME"} {
 		w.bob.want(1, "alias "+alias, publish, folder(t, source("his", "1", `aliases = ["`+alias+`"]`), ""))
 	}
 	w.bob.want(6, "only the authors", "definition withdraw old --reason x")
@@ -56,6 +58,29 @@ func TestDevNeedsPublishFlag(t *testing.T) {
 	w := &world{World: coordtest.NewWorld(t, func(c *coordinator.Config) { c.Auth.AnonymousOperator = true })}
 	for _, path := range []string{"/api/v1/definitions", "/publish"} {
 		w.WantWords(w.Want(403, w.upload("", path)).Text(), "consort dev --publish")
+	}
+}
+
+// TestReadingACodeIsHarmless: its files must not become settings of git or of a home folder.
+func TestReadingACodeIsHarmless(t *testing.T) {
+	w, home := newWorld(t), t.TempDir()
+	w.alice.want(1, "must not be in .git", publish,
+		folder(t, strings.ReplaceAll(source("mine", "1", ""), "bin/run.sh", "a/.Git/config"), ""))
+	write(t, filepath.Join(home, "notes"), "")
+	w.bob.want(1, "is not empty", "definition show probe --files", home)
+}
+
+// TestUnsetVariables has commands of a script whose variables are empty.
+func TestUnsetVariables(t *testing.T) {
+	w := newWorld(t)
+	for line, want := range map[string]string{
+		"job rm --yes --definition @": "NAME@VERSION", "job rm --yes --definition probe@": "NAME@VERSION",
+		"job submit probe --like=": "--like is empty",
+	} {
+		var messages strings.Builder
+		if status, _ := w.bob.run(t.Context(), &messages, line); status == 0 || !strings.Contains(messages.String(), want) {
+			t.Errorf("%s: status %d: %s", line, status, &messages)
+		}
 	}
 }
 

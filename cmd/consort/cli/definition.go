@@ -91,6 +91,9 @@ With --files, write all its files into a folder.`,
 			}
 			switch {
 			case files != "":
+				if present, _ := os.ReadDir(files); len(present) > 0 { // a code could add .profile to a home folder
+					return fmt.Errorf("%s is not empty, so nothing was written; choose a new folder", files)
+				}
 				bundle, err := c.Bundle(cmd.Context(), d)
 				if err != nil {
 					return err

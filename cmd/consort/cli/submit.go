@@ -65,6 +65,9 @@ cannot, and how long such jobs usually wait: half of them, and 90 %. The exit st
   consort job submit probe -p resource_memory=32GiB --dry-run
   id=$(consort job submit probe --draft) && consort job run "$id"`,
 		func(cmd *cobra.Command, args []string) error {
+			if f.like == "" && cmd.Flags().Changed("like") {
+				return errors.New("--like is empty; give the id of a job")
+			}
 			if f.like != "" {
 				return argumentCount(0, 1)(cmd, args)
 			}

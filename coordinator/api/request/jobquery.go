@@ -55,6 +55,9 @@ func setFilter(q *jobs.Query, name, value string) (err error) {
 		q.Input = value
 	case "definition":
 		q.Definition, q.Version, _ = strings.Cut(value, "@")
+		if strings.HasPrefix(value, "@") || strings.HasSuffix(value, "@") || q.Version == "draft" {
+			err = errors.New("write NAME or NAME@VERSION; the version of a draft is like 1.0.0-draft1")
+		}
 	case "site":
 		q.Site = value
 	case "owner":
