@@ -77,6 +77,7 @@ type Attempt struct {
 	recovered       bool     // an earlier process or an unanswered call may have done more than is in the journal
 	foundOutputs    []output // nil: not searched yet
 	uploadBegun     bool     // by this process
+	awayNode        string   // could not complete the last upload
 	uploadStall     stallMeter
 	slow            slowState
 	incompleteTries int // how often sendIncompleteOutputs has failed

@@ -78,6 +78,9 @@ func (a *Attempt) sendOutputs(ctx context.Context, outputs []output) ([]siteapi.
 	var pause retry.Backoff
 	for errors.Is(err, staging.ErrMoved) || client.IsAway(err) {
 		a.logger.Warn("sending the outputs to another coordinator", "reason", err)
+		if client.IsAway(err) {
+			a.awayNode = a.uploadNode()
+		}
 		if err := errors.Join(a.setUploadNode(""), pause.Wait(ctx, 0)); err != nil {
 			return nil, err
 		}
@@ -248,7 +251,8 @@ func (dir folder) hash(ctx context.Context, path string) (string, error) {
 
 // pushFiles sends some of the outputs over SFTP.
 func (a *Attempt) pushFiles(ctx context.Context, outputs []output, which []int) ([]staging.ManifestFile, error) {
-	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode()}
+	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode(), Avoid: a.awayNode}
+	a.awayNode = "" // only once: the site may reach no other node
 	for _, i := range which {
 		o := outputs[i]
 		up.Files = append(up.Files, staging.File{

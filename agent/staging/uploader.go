@@ -103,6 +103,9 @@ type Upload struct {
 	Files []File
 	// Node is the id of the coordinator that has other files of the attempt. Empty: any coordinator will do.
 	Node string
+	// Avoid is a node that could not complete the upload. If it is reached, Push fails with ErrMoved, and the next one
+	// tries other servers first.
+	Avoid string
 	// Reached is called with the id of the coordinator before the first byte is sent, if Node is empty. It may be nil.
 	Reached func(node string)
 	// Offsets returns how many bytes of a file the coordinator has without a gap, and their SHA-256. It is called
@@ -248,6 +251,10 @@ func (p *push) sendRest(ctx context.Context) (err error) {
 
 // checkNode makes sure that all files go to one coordinator, which seals them together.
 func (p *push) checkNode(s *session) error {
+	if s.node != "" && s.node == p.Avoid {
+		p.u.avoid(s.addr)
+		return ErrMoved
+	}
 	if p.Node == s.node {
 		return nil
 	}

@@ -2,10 +2,12 @@ package attempts
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"consort/coordinator/command"
@@ -70,12 +72,21 @@ func (c uploadCall[Q, A]) at(ctx context.Context, node string, a Attempt, reques
 		return out.Answer, ctx.Err()
 	case err == nil && out.Error == "":
 		return out.Answer, nil
+	case keptErrors[out.Kind] == content.ErrNotSafe && c.canStore(ctx): // the problem is only on that node
+		return out.Answer, ErrUploadAway
 	case keptErrors[out.Kind] != nil:
 		return out.Answer, fmt.Errorf("%w (node %s: %s)", keptErrors[out.Kind], node, out.Error)
 	default:
 		c.cfg.Logger.Warn("cannot continue an upload to another node", "job", a.Job, "error", err, "answer", out.Error)
 		return out.Answer, ErrUploadAway
 	}
+}
+
+// canStore reports whether this node can make a new file safe. Housekeeping removes the one that it tries.
+func (c uploadCall[Q, A]) canStore(ctx context.Context) bool {
+	text := rand.Text()
+	_, err := c.cfg.Files.Put(ctx, strings.NewReader(text), int64(len(text)))
+	return err == nil
 }
 
 func (c uploadCall[Q, A]) forward(ctx context.Context, node string, call forwarded[Q], out *outcome[A]) error {

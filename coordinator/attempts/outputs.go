@@ -162,6 +162,9 @@ func (s *Service) checkSealed(ctx context.Context, a Attempt, f siteapi.Manifest
 
 	isProven := hmac.Equal([]byte(f.Proof), []byte(s.outputProof(a, f.Path, f.SHA256, f.Size)))
 	stored, err := s.cfg.Files.Stat(f.SHA256)
+	if isProven && errors.Is(err, content.ErrAway) {
+		return err
+	}
 	if err != nil || !isProven || stored.Size != f.Size {
 		return fmt.Errorf("%w: %.256q is not sealed", command.ErrIncomplete, f.Path)
 	}

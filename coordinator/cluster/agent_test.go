@@ -22,7 +22,9 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/content"
 	"consort/coordinator/coordtest"
+	"consort/coordinator/filestore/s3"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -201,6 +203,28 @@ func TestNodeDiesDuringUpload(t *testing.T) {
 	stopAgent()
 	f.startAgent()
 	f.wantCompleted(f.submit())
+}
+
+// TestNodeWithoutObjectStore: the node that gets the upload is the only one that cannot reach the bucket.
+func TestNodeWithoutObjectStore(t *testing.T) {
+	t.Parallel()
+	f, server := &federation{t: t}, testenv.NewS3Server(t)
+	bucketAt := func(url string) func(*coordinator.Config) {
+		return func(c *coordinator.Config) {
+			c.Files.S3 = &s3.Bucket{
+				URL: url, Name: testenv.S3Bucket, AccessKey: testenv.S3AccessKey, SecretKeyFile: server.SecretFile,
+			}
+		}
+	}
+	f.nodes[0].Node = coordtest.New(t, coordtest.WithPeers, bucketAt(server.URL))
+	f.nodes[1].Node = f.nodes[0].AddNode(bucketAt(server.URL))
+	cut := f.nodes[0].AddNode(bucketAt(server.URL))
+	stop(t, cut)
+	cut = coordtest.New(t, func(c *coordinator.Config) { *c = cut.Config }, bucketAt("http://127.0.0.1:1"), f.nodes[2].configure)
+	f.enrol(cut.URL)
+	f.startAgent()
+	f.wantCompleted(f.submit())
+	t.Logf("that node got %d bytes", f.nodes[2].received.Load()) // none, if an election has moved the agent first
 }
 
 func TestFullNodeTakesNoUploads(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,8 +16,7 @@ import (
 const (
 	// syncWorkers is how many files are synced at the same time. The file system writes their metadata together.
 	syncWorkers = 32
-	// checkedFor is how long Renew trusts a large file that was stored or renewed.
-	checkedFor = 24 * time.Hour
+	slowCopy    = 5 << 20 // bytes per second
 )
 
 // ReceiveCopy reads a known file from r. The caller must then call finish, which moves it into the store; that takes
@@ -51,14 +49,20 @@ func (s *Store) Renew(ctx context.Context, sum string) error {
 		return err
 	}
 	defer f.Close()
-	info, err := os.Stat(s.pathOf(sum))
-	if err == nil && f.Size() > SmallFile && s.clock().Sub(info.ModTime()) > checkedFor {
-		err = s.Verify(ctx, sum)
-	}
-	if err != nil {
-		return err
+	if f.Size() > SmallFile && !s.justChecked.Has(sum) {
+		if err := s.Verify(ctx, sum); err != nil {
+			return err
+		}
+		s.markChecked(sum)
 	}
 	return s.touch(sum)
+}
+
+// markChecked lets Renew trust a large file for as long as another node may need to copy or check it.
+func (s *Store) markChecked(sum string) {
+	if f, _ := s.Stat(sum); f.Size > SmallFile {
+		s.justChecked.Add(sum, 30*time.Second+time.Duration(f.Size/slowCopy)*time.Second)
+	}
 }
 
 // SyncFolders makes the names of stored files durable.

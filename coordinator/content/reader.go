@@ -30,7 +30,7 @@ func NewReader(source Source, size int64) *Reader {
 }
 
 // NewCheckingReader returns a Reader that hashes what is read in order from the begin. If the file turns out to be
-// damaged, it calls damaged, and returns ErrCorrupt in place of the last bytes. So a damaged file never looks complete.
+// damaged, it calls damaged, and returns ErrCorrupt in place of the last bytes.
 func NewCheckingReader(source Source, file File, damaged func()) *Reader {
 	return NewReader(&checkingSource{Source: source, file: file, damaged: damaged, hash: sha256.New()}, file.Size)
 }

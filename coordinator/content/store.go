@@ -74,9 +74,10 @@ type Store struct {
 	// is not removed as an old one.
 	removing sync.RWMutex
 
-	checks  *checks
-	damaged func(sum string)
-	uploads uploadTimes
+	checks      *checks
+	damaged     func(sum string)
+	justChecked Marks
+	uploads     uploadTimes
 
 	// buffers are for copying and hashing. Most stored files are small logs, for which a new buffer takes longer than
 	// copying.
@@ -242,6 +243,7 @@ func (s *Store) MoveIn(from, sum string) error {
 		return fmt.Errorf("move a file into the store: %w", err)
 	}
 	s.checks.setDamaged(sum, false)
+	s.markChecked(sum)
 	return nil
 }
 

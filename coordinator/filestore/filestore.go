@@ -52,10 +52,11 @@ const (
 // Service is the Store as the other services use it.
 type Service struct {
 	Store
-	disk    *content.Store
-	records Records
-	log     *slog.Logger
-	counter counter
+	disk      *content.Store
+	records   Records
+	log       *slog.Logger
+	counter   counter
+	brokenOff content.Marks
 }
 
 // New returns a Service.

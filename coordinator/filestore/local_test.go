@@ -67,6 +67,10 @@ func TestRepair(t *testing.T) {
 		w.damage(w.pathOn(1, small), w.pathOn(1, big)) // found by reads
 		w.wantReadable(1, small)
 		_, _, _ = w.download(1, big)
+		resume := coordtest.Request{Method: "GET", Path: big.path, Header: map[string][]string{"Range": {"bytes=1000000-"}}}
+		if got := w.nodes[1].Do(resume); got.Status != 409 {
+			w.t.Errorf("resume a damaged download: %d", got.Status)
+		}
 		w.wantReadable(1, big)
 		w.waitHolders(3, small, big)
 
@@ -220,6 +224,32 @@ func TestLastCopyIsAway(t *testing.T) {
 		w.must(first.API().RemoveNode(w.t.Context(), absent, true))
 		w.waitCount("the files count as lost", func(c *userapi.Files) bool { return c.Lost == 11 })
 	}, mayBeSilent, withoutPasses)
+}
+
+func TestOldCopyIsChecked(t *testing.T) {
+	withLocal(t, 2, func(w *world) {
+		f := w.upload(0, random(large))
+		time.Sleep(time.Minute)
+		w.damage(w.pathOn(1, f))
+		if w.upload(0, f.data); len(w.holders(f)) != 2 {
+			w.t.Error("the create was answered with one intact copy")
+		}
+	})
+}
+
+func TestSealedFileIsLost(t *testing.T) {
+	withLocal(t, 1, func(w *world) {
+		site, output := w.nodes[0].AddSite("brest"), coordtest.MainOutput("a result")
+		w.nodes[0].Create("trial", "PHASE", "RUN")
+		attempt := site.TakeLease()
+		attempt.StageOutputs(output)
+		w.must(os.Remove(w.pathOn(0, file{data: output.Data})))
+		var there siteapi.OffsetResponse
+		status, err := site.Call(attempt.Path()+"/offsets", siteapi.OffsetRequest{Paths: []string{output.Path}}, &there)
+		if status != 200 || there.Sealed {
+			w.t.Errorf("the site would not send it again: %d %v %+v", status, err, there)
+		}
+	})
 }
 
 func TestRemovalCopiesFirst(t *testing.T) {

@@ -151,7 +151,7 @@ func (us *Uploads) Sealed(job string, epoch uint64) (bool, error) {
 	}
 	a.sealing.Lock()
 	defer a.sealing.Unlock()
-	if !a.is(sealed) || a.inStore {
+	if !a.is(sealed) || a.inStore && us.storeHas(a.manifest) {
 		return a.is(sealed), nil
 	}
 
@@ -163,6 +163,15 @@ func (us *Uploads) Sealed(job string, epoch uint64) (bool, error) {
 		return false, err
 	}
 	return true, nil
+}
+
+func (us *Uploads) storeHas(manifest map[string]ManifestFile) bool {
+	for _, m := range manifest {
+		if _, err := us.store.Stat(m.SHA256); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // Discard removes the folder of an attempt and its seal. Files that were moved to the store stay there. Writes to open

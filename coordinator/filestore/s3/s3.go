@@ -89,8 +89,7 @@ func (s *Store) checkOwner(ctx context.Context) error {
 		defer body.Close()
 		var owner []byte
 		if owner, err = io.ReadAll(io.LimitReader(body, 1<<10)); err == nil && string(owner) != s.cfg.Owner {
-			err = fmt.Errorf("%w; if those nodes are off for ever, delete the object %s; else use another bucket",
-				errForeign, key)
+			err = fmt.Errorf("%w; if those nodes are off for ever, delete the object %s", errForeign, key)
 		}
 	}
 	s.owned.Store(err == nil)

@@ -12,7 +12,10 @@ import (
 	"consort/coordinator/content"
 )
 
-const parallelUploads = 16
+const (
+	parallelUploads = 16
+	slowestUpload   = 100 << 10 // bytes per second
+)
 
 // MakeSafe uploads the files that are on this node's disk, and looks for the objects of the others.
 func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
@@ -32,7 +35,9 @@ func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
 // makeSafe also uploads a file whose object exists. That repairs it, and protects it from removeUnused.
 func (s *Store) makeSafe(ctx context.Context, sum string) error {
 	if at, ok := s.uploaded.Load(sum); ok && time.Since(at.(time.Time)) < s.diskTime() {
-		return nil
+		if _, err := s.statObject(sum); err == nil {
+			return nil
+		}
 	}
 	err := s.upload(ctx, sum)
 	if content.IsUnreadable(err) {
@@ -69,15 +74,14 @@ func (s *Store) upload(ctx context.Context, sum string) error {
 // put lets the server check each part by its MD5, which all servers support. r is read once and in order, so that a
 // content.Reader can check the SHA-256.
 func (s *Store) put(ctx context.Context, key string, r io.Reader, size int64) error {
-	if size <= content.SmallFile {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, 3*askTimeout)
-		defer cancel()
-	} else if err := s.largeSlots.Acquire(ctx, 1); err != nil {
-		return err
-	} else {
+	if size > content.SmallFile {
+		if err := s.largeSlots.Acquire(ctx, 1); err != nil {
+			return err
+		}
 		defer s.largeSlots.Release(1)
 	}
+	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout+time.Duration(size/slowestUpload)*time.Second)
+	defer cancel()
 	_, err := s.client.PutObject(ctx, s.cfg.Bucket.Name, key, struct{ io.Reader }{r}, size,
 		minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true})
 	return err
