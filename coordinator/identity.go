@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -83,6 +84,10 @@ func (s *Server) openKeys(ctx context.Context) (err error) {
 		return err
 	}
 	s.ca, err = pki.EnsureAuthority(s.dir("pki"), s.identity.Cluster)
+	if err == nil && s.invitation != nil && !bytes.Equal(s.invitation.Fingerprint, s.ca.Fingerprint()) {
+		return fmt.Errorf("--join: a restore or recovery has separated %s from the nodes that made the invitation; "+
+			"to join them, use an empty data folder; if they are off for ever, start without --join", s.cfg.Dir)
+	}
 	return err
 }
 

@@ -73,7 +73,8 @@ func freesSpace(c *command.Command) bool {
 
 // changesNodes reports whether a command is needed to start a node, or to replace it by one with a larger disk.
 func changesNodes(c *command.Command) bool {
-	return c.GetSaveNode() != nil || c.GetInviteNode() != nil || c.GetAdmitNode() != nil || c.GetRemoveNode() != nil
+	return c.GetSaveNode() != nil || c.GetInviteNode() != nil || c.GetAdmitNode() != nil || c.GetRemoveNode() != nil ||
+		c.GetRecordBackup() != nil
 }
 
 // WaitRead returns when this node has applied all changes that were acknowledged before the call.

@@ -57,7 +57,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 
 func (s *Server) backups(guard *auth.Guard) *backup.Service {
 	return backup.New(backup.Config{
-		Cluster: s.identity.Cluster, Version: s.cfg.Version, KeyDir: s.dir("pki"), State: s.state,
+		Cluster: s.identity.Cluster, Version: s.cfg.Version, KeyDir: s.dir("pki"), Log: s.log, State: s.state,
 		Open:  func(sum string) (io.ReadCloser, error) { return s.allFiles.Open(sum) },
 		Guard: guard, Hub: s.hub, WallClock: s.cfg.WallClock, Logger: s.cfg.Logger.With("part", "backup"),
 	})

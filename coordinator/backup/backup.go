@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/pki"
 	"consort/coordinator/state"
@@ -28,6 +29,7 @@ const (
 type Config struct {
 	Cluster, Version string
 	KeyDir           string // see package pki
+	Log              command.Log
 	State            *state.Store
 	// Open opens a stored file, wherever it is.
 	Open      func(sum string) (io.ReadCloser, error)
@@ -45,12 +47,15 @@ func New(cfg Config) *Service { return &Service{cfg} }
 
 // Prepare checks the right to get a backup, and returns the function that writes it. That logs its errors: the receiver
 // only sees that the end is missing.
-func (s *Service) Prepare(p auth.Principal) (write func(io.Writer), err error) {
+func (s *Service) Prepare(ctx context.Context, p auth.Principal) (write func(io.Writer), err error) {
 	if err := s.cfg.Guard.Allow(p, auth.ManageCluster, auth.Cluster); err != nil {
 		return nil, err
 	}
 	keys, err := pki.ReadLastingKeys(s.cfg.KeyDir)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := command.Do(ctx, s.cfg.Log, p.Command(&command.RecordBackup{})); err != nil {
 		return nil, err
 	}
 	header := backupfile.Header{Version: s.cfg.Version, Cluster: s.cfg.Cluster, Time: s.cfg.WallClock().UTC(), Keys: keys}
@@ -71,19 +76,19 @@ func (s *Service) write(ctx context.Context, to io.Writer, header backupfile.Hea
 	}
 	tries := awayTries
 	for _, file := range files {
-		r, failure, err := s.openKeepingAlive(ctx, w, file.SHA256, tries)
+		r, openErr, err := s.openKeepingAlive(ctx, w, file.SHA256, tries)
 		switch {
-		case failure == nil:
+		case openErr == nil:
 			err = errors.Join(err, w.AddFile(file.SHA256, file.Size, r), r.Close())
 		case err == nil && !s.isDeleted(file.SHA256): // the rest is still worth a backup
-			s.cfg.Logger.Error("a file is missing in the backup", "sha256", file.SHA256, "error", failure)
+			s.cfg.Logger.Error("a file is missing in the backup", "sha256", file.SHA256, "error", openErr)
 			w.CountMissing()
 			err = w.KeepAlive()
 		}
 		if err != nil {
 			return err
 		}
-		if errors.Is(failure, content.ErrAway) {
+		if errors.Is(openErr, content.ErrAway) {
 			tries = 1 // the same node may have many more
 		}
 	}
@@ -106,25 +111,25 @@ func (s *Service) writeState(to io.Writer, h backupfile.Header) (*backupfile.Wri
 	return w, files, err
 }
 
-// openKeepingAlive opens a file, which takes minutes if it is large and must be checked first. failure is about
+// openKeepingAlive opens a file, which takes minutes if it is large and must be checked first. openErr is about
 // this file; err ends the backup.
 func (s *Service) openKeepingAlive(
 	ctx context.Context, w *backupfile.Writer, sum string, tries int,
-) (r io.ReadCloser, failure, err error) {
+) (r io.ReadCloser, openErr, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r, failure = s.cfg.Open(sum)
-		for ; errors.Is(failure, content.ErrAway) && tries > 1 && retry.Sleep(ctx, time.Second) == nil; tries-- {
-			r, failure = s.cfg.Open(sum)
+		r, openErr = s.cfg.Open(sum)
+		for ; errors.Is(openErr, content.ErrAway) && tries > 1 && retry.Sleep(ctx, time.Second) == nil; tries-- {
+			r, openErr = s.cfg.Open(sum)
 		}
 	}()
 	for {
 		select {
 		case <-done:
-			return r, failure, context.Cause(ctx)
+			return r, openErr, context.Cause(ctx)
 		case <-time.After(keepAliveEvery):
 			if err := w.KeepAlive(); err != nil {
 				cancel(err)

@@ -58,7 +58,9 @@ func TestRestoreBackup(t *testing.T) {
 		brest.Complete(ended, coordtest.MainOutput("before"))
 		late := c.Create("trial", "PHASE", "RUN")
 		backup, summary := takeBackup(t, b)
-		attempt := brest.TakeLease()
+		audit := a.Do(coordtest.Request{Method: "GET", Path: "/api/v1/audit", Token: coordtest.Operator})
+		coordtest.CheckHas(t, audit.Text(), `"backup"`)
+		attempt, invitation := brest.TakeLease(), a.Invite()
 		stop(t, a, b, c)
 
 		cfg := coordtest.NewConfig(t, simulated, coordtest.WithPeers)
@@ -71,6 +73,9 @@ func TestRestoreBackup(t *testing.T) {
 				t.Errorf("%s is the same: %v; %v", name, !same, err)
 			}
 		}
+		joining := cfg
+		joining.Join = invitation
+		wantLine(t, tryStart(t, joining), "use an empty data folder")
 		n := startWith(t, cfg)
 		wantMainResult(t, n, ended, "before")
 		n.AddNode(simulated).Lead()
@@ -167,6 +172,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		c.Config.Join = ""
 		recoverWithInterruptions(t, c.Config)
 		n := startWith(t, c.Config)
 		n.View(last)

@@ -156,7 +156,7 @@ func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetDefinitionStatus_Status.Descriptor instead.
 func (SetDefinitionStatus_Status) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Input_Source int32
@@ -208,7 +208,7 @@ func (x Input_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Input_Source.Descriptor instead.
 func (Input_Source) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type SetAccess_Kind int32
@@ -254,7 +254,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -283,6 +283,7 @@ type Command struct {
 	//	*Command_RaiseLevel
 	//	*Command_MarkState
 	//	*Command_RecordComparison
+	//	*Command_RecordBackup
 	//	*Command_PublishDefinition
 	//	*Command_SetDefinitionStatus
 	//	*Command_CreateJob
@@ -479,6 +480,15 @@ func (x *Command) GetRecordComparison() *Comparison {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RecordComparison); ok {
 			return x.RecordComparison
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRecordBackup() *RecordBackup {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RecordBackup); ok {
+			return x.RecordBackup
 		}
 	}
 	return nil
@@ -911,6 +921,10 @@ type Command_RecordComparison struct {
 	RecordComparison *Comparison `protobuf:"bytes,18,opt,name=record_comparison,json=recordComparison,proto3,oneof"` // from level 2
 }
 
+type Command_RecordBackup struct {
+	RecordBackup *RecordBackup `protobuf:"bytes,19,opt,name=record_backup,json=recordBackup,proto3,oneof"`
+}
+
 type Command_PublishDefinition struct {
 	PublishDefinition *PublishDefinition `protobuf:"bytes,20,opt,name=publish_definition,json=publishDefinition,proto3,oneof"`
 }
@@ -1100,6 +1114,8 @@ func (*Command_RaiseLevel) isCommand_Body() {}
 func (*Command_MarkState) isCommand_Body() {}
 
 func (*Command_RecordComparison) isCommand_Body() {}
+
+func (*Command_RecordBackup) isCommand_Body() {}
 
 func (*Command_PublishDefinition) isCommand_Body() {}
 
@@ -1760,6 +1776,43 @@ func (*MarkState) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{9}
 }
 
+// RecordBackup writes into the audit log that the principal gets a backup.
+type RecordBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordBackup) Reset() {
+	*x = RecordBackup{}
+	mi := &file_coordinator_command_command_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordBackup) ProtoMessage() {}
+
+func (x *RecordBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
+func (*RecordBackup) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{10}
+}
+
 // Comparison is the result of comparing these hashes. As a command, it replaces the result before.
 type Comparison struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1772,7 +1825,7 @@ type Comparison struct {
 
 func (x *Comparison) Reset() {
 	*x = Comparison{}
-	mi := &file_coordinator_command_command_proto_msgTypes[10]
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1837,7 @@ func (x *Comparison) String() string {
 func (*Comparison) ProtoMessage() {}
 
 func (x *Comparison) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[10]
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1850,7 @@ func (x *Comparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Comparison.ProtoReflect.Descriptor instead.
 func (*Comparison) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Comparison) GetIndex() uint64 {
@@ -1833,7 +1886,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1898,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1911,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -1903,7 +1956,7 @@ type PublishDefinition struct {
 
 func (x *PublishDefinition) Reset() {
 	*x = PublishDefinition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +1968,7 @@ func (x *PublishDefinition) String() string {
 func (*PublishDefinition) ProtoMessage() {}
 
 func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +1981,7 @@ func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishDefinition.ProtoReflect.Descriptor instead.
 func (*PublishDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PublishDefinition) GetName() string {
@@ -2007,7 +2060,7 @@ type SetDefinitionStatus struct {
 
 func (x *SetDefinitionStatus) Reset() {
 	*x = SetDefinitionStatus{}
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2072,7 @@ func (x *SetDefinitionStatus) String() string {
 func (*SetDefinitionStatus) ProtoMessage() {}
 
 func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2085,7 @@ func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDefinitionStatus.ProtoReflect.Descriptor instead.
 func (*SetDefinitionStatus) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetDefinitionStatus) GetName() string {
@@ -2077,7 +2130,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2089,7 +2142,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2102,7 +2155,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Parameter) GetName() string {
@@ -2160,7 +2213,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2225,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2238,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Input) GetName() string {
@@ -2282,7 +2335,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2347,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2360,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -2378,7 +2431,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2443,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2456,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -2438,7 +2491,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2503,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2516,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -2511,7 +2564,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2576,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2589,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateJob) GetId() string {
@@ -2701,7 +2754,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2766,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2779,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -2824,7 +2877,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2836,7 +2889,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2849,7 +2902,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RunJob) GetId() string {
@@ -2872,7 +2925,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +2937,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +2950,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AbortJob) GetId() string {
@@ -2931,7 +2984,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +2996,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3009,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -2978,7 +3031,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3043,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3056,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -3032,7 +3085,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3097,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3110,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Purge) GetIds() []string {
@@ -3089,7 +3142,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3101,7 +3154,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3114,7 +3167,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -3156,7 +3209,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3221,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3234,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Lease) GetJob() string {
@@ -3213,7 +3266,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3278,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3291,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -3288,7 +3341,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3353,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3366,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -3350,7 +3403,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3362,7 +3415,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3375,7 +3428,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LogFile) GetName() string {
@@ -3423,7 +3476,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3488,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3501,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -3519,7 +3572,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3584,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3597,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -3579,7 +3632,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3591,7 +3644,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3604,7 +3657,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Software) GetName() string {
@@ -3633,7 +3686,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3698,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3711,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Config) GetName() string {
@@ -3709,7 +3762,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3774,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3787,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -3877,7 +3930,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +3942,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +3955,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -3954,7 +4007,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4019,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4032,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *File) GetOutput() string {
@@ -4031,7 +4084,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4096,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4109,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -4110,7 +4163,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4175,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4188,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Output) GetId() string {
@@ -4203,7 +4256,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4215,7 +4268,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4228,7 +4281,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Commit) GetJob() string {
@@ -4295,7 +4348,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4360,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4373,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -4405,7 +4458,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4417,7 +4470,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4430,7 +4483,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -4469,7 +4522,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4481,7 +4534,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4494,7 +4547,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -4553,7 +4606,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4565,7 +4618,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4578,7 +4631,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AddSite) GetName() string {
@@ -4621,7 +4674,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4686,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4699,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -4680,7 +4733,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4745,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4758,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -4726,7 +4779,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4791,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +4804,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -4779,7 +4832,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +4844,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +4857,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -4837,7 +4890,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4849,7 +4902,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4862,7 +4915,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Retract) GetEntity() string {
@@ -4903,7 +4956,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4915,7 +4968,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4928,7 +4981,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -4948,7 +5001,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5013,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5026,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Names) GetNames() []string {
@@ -5002,7 +5055,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5014,7 +5067,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5027,7 +5080,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SaveUser) GetName() string {
@@ -5108,7 +5161,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5120,7 +5173,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5133,7 +5186,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -5186,7 +5239,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5251,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5264,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -5275,7 +5328,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5287,7 +5340,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5300,7 +5353,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddToken) GetId() string {
@@ -5377,7 +5430,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5389,7 +5442,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5402,7 +5455,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -5432,7 +5485,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5444,7 +5497,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5457,7 +5510,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -5501,7 +5554,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5513,7 +5566,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5526,7 +5579,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -5568,7 +5621,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5580,7 +5633,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5593,7 +5646,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -5622,7 +5675,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5634,7 +5687,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5647,7 +5700,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -5684,7 +5737,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +5749,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +5762,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -5756,7 +5809,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5768,7 +5821,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5781,7 +5834,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StartSession) GetId() string {
@@ -5844,7 +5897,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5856,7 +5909,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +5922,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -5897,7 +5950,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +5962,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +5975,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -5944,7 +5997,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5956,7 +6009,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5969,7 +6022,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -6004,7 +6057,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6069,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6082,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Notice) GetJob() string {
@@ -6059,7 +6112,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6071,7 +6124,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6084,7 +6137,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -6122,7 +6175,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6187,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6200,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShareJob) GetId() string {
@@ -6198,7 +6251,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6210,7 +6263,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6276,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AddLink) GetJob() string {
@@ -6265,7 +6318,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6277,7 +6330,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6290,7 +6343,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -6321,7 +6374,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6333,7 +6386,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6346,7 +6399,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -6388,7 +6441,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6453,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6466,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PutFirst) GetId() string {
@@ -6434,7 +6487,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xf7\x1c\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xc0\x1d\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -6456,7 +6509,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"raiseLevel\x12>\n" +
 	"\n" +
 	"mark_state\x18\x11 \x01(\v2\x1d.consort.command.v1.MarkStateH\x00R\tmarkState\x12M\n" +
-	"\x11record_comparison\x18\x12 \x01(\v2\x1e.consort.command.v1.ComparisonH\x00R\x10recordComparison\x12V\n" +
+	"\x11record_comparison\x18\x12 \x01(\v2\x1e.consort.command.v1.ComparisonH\x00R\x10recordComparison\x12G\n" +
+	"\rrecord_backup\x18\x13 \x01(\v2 .consort.command.v1.RecordBackupH\x00R\frecordBackup\x12V\n" +
 	"\x12publish_definition\x18\x14 \x01(\v2%.consort.command.v1.PublishDefinitionH\x00R\x11publishDefinition\x12]\n" +
 	"\x15set_definition_status\x18\x15 \x01(\v2'.consort.command.v1.SetDefinitionStatusH\x00R\x13setDefinitionStatus\x12>\n" +
 	"\n" +
@@ -6575,7 +6629,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\v\n" +
-	"\tMarkState\"Y\n" +
+	"\tMarkState\"\x0e\n" +
+	"\fRecordBackup\"Y\n" +
 	"\n" +
 	"Comparison\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1c\n" +
@@ -7017,7 +7072,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
@@ -7033,69 +7088,70 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Node)(nil),                    // 11: consort.command.v1.Node
 	(*RemoveNode)(nil),              // 12: consort.command.v1.RemoveNode
 	(*MarkState)(nil),               // 13: consort.command.v1.MarkState
-	(*Comparison)(nil),              // 14: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 15: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 16: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 17: consort.command.v1.SetDefinitionStatus
-	(*Parameter)(nil),               // 18: consort.command.v1.Parameter
-	(*Input)(nil),                   // 19: consort.command.v1.Input
-	(*Resources)(nil),               // 20: consort.command.v1.Resources
-	(*Retry)(nil),                   // 21: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 22: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 23: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 24: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 25: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 26: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 27: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 28: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 29: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 30: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 31: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 32: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 33: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 34: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 35: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 36: consort.command.v1.Fragment
-	(*Software)(nil),                // 37: consort.command.v1.Software
-	(*Config)(nil),                  // 38: consort.command.v1.Config
-	(*Facts)(nil),                   // 39: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 40: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 41: consort.command.v1.File
-	(*StageManifest)(nil),           // 42: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 43: consort.command.v1.Output
-	(*Commit)(nil),                  // 44: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 45: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 46: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 47: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 48: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 49: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 50: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 51: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 52: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 53: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 54: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 55: consort.command.v1.Names
-	(*SaveUser)(nil),                // 56: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 57: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 58: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 59: consort.command.v1.AddToken
-	(*RevokeToken)(nil),             // 60: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 61: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 62: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 63: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 64: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 65: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 66: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 67: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 68: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 69: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 70: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 71: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 72: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 73: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 74: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 75: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 76: consort.command.v1.PutFirst
+	(*RecordBackup)(nil),            // 14: consort.command.v1.RecordBackup
+	(*Comparison)(nil),              // 15: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 16: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 17: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 18: consort.command.v1.SetDefinitionStatus
+	(*Parameter)(nil),               // 19: consort.command.v1.Parameter
+	(*Input)(nil),                   // 20: consort.command.v1.Input
+	(*Resources)(nil),               // 21: consort.command.v1.Resources
+	(*Retry)(nil),                   // 22: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 23: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 24: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 25: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 26: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 27: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 28: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 29: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 30: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 31: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 32: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 33: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 34: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 35: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 36: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 37: consort.command.v1.Fragment
+	(*Software)(nil),                // 38: consort.command.v1.Software
+	(*Config)(nil),                  // 39: consort.command.v1.Config
+	(*Facts)(nil),                   // 40: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 41: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 42: consort.command.v1.File
+	(*StageManifest)(nil),           // 43: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 44: consort.command.v1.Output
+	(*Commit)(nil),                  // 45: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 46: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 47: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 48: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 49: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 50: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 51: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 52: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 53: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 54: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 55: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 56: consort.command.v1.Names
+	(*SaveUser)(nil),                // 57: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 58: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 59: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 60: consort.command.v1.AddToken
+	(*RevokeToken)(nil),             // 61: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 62: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 63: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 64: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 65: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 66: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 67: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 68: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 69: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 70: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 71: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 72: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 73: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 74: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 75: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 76: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 77: consort.command.v1.PutFirst
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	6,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -7106,93 +7162,94 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	12, // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
 	8,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
 	13, // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	14, // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	16, // 9: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	17, // 10: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	23, // 11: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	24, // 12: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	25, // 13: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	26, // 14: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	27, // 15: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	28, // 16: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	29, // 17: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	30, // 18: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	40, // 19: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	42, // 20: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	44, // 21: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	45, // 22: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	47, // 23: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	32, // 24: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	48, // 25: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	49, // 26: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	50, // 27: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	51, // 28: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	52, // 29: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	53, // 30: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	54, // 31: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	56, // 32: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	57, // 33: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	58, // 34: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	59, // 35: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	60, // 36: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	61, // 37: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	65, // 38: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	66, // 39: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	67, // 40: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	64, // 41: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	72, // 42: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	73, // 43: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	74, // 44: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	62, // 45: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	63, // 46: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	68, // 47: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	69, // 48: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	71, // 49: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	75, // 50: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	76, // 51: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	0,  // 52: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	8,  // 53: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	15, // 54: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	18, // 55: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,  // 56: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,  // 57: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	18, // 58: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	19, // 59: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	20, // 60: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	21, // 61: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	22, // 62: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	18, // 63: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	19, // 64: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	20, // 65: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	22, // 66: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	31, // 67: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	33, // 68: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	34, // 69: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	35, // 70: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	37, // 71: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	38, // 72: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	39, // 73: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	41, // 74: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	46, // 75: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	39, // 76: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	36, // 77: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	39, // 78: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	36, // 79: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	46, // 80: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	43, // 81: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	39, // 82: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	36, // 83: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	46, // 84: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	55, // 85: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	55, // 86: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,  // 87: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	70, // 88: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,  // 89: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	15, // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	14, // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	17, // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	18, // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	24, // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	25, // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	26, // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	27, // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	28, // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	29, // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	30, // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	31, // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	41, // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	43, // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	45, // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	46, // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	48, // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	33, // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	49, // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	50, // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	51, // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	52, // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	53, // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	54, // 31: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	55, // 32: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	57, // 33: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	58, // 34: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	59, // 35: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	60, // 36: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	61, // 37: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	62, // 38: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	66, // 39: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	67, // 40: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	68, // 41: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	65, // 42: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	73, // 43: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	74, // 44: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	75, // 45: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	63, // 46: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	64, // 47: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	69, // 48: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	70, // 49: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	72, // 50: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	76, // 51: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	77, // 52: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	0,  // 53: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	8,  // 54: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	16, // 55: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	19, // 56: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,  // 57: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,  // 58: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	19, // 59: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	20, // 60: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	21, // 61: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	22, // 62: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	23, // 63: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	19, // 64: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	20, // 65: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	21, // 66: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	23, // 67: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	32, // 68: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	34, // 69: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	35, // 70: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	36, // 71: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	38, // 72: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	39, // 73: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	40, // 74: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	42, // 75: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	47, // 76: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	40, // 77: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	37, // 78: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	40, // 79: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	37, // 80: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	47, // 81: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	44, // 82: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	40, // 83: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	37, // 84: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	47, // 85: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	56, // 86: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	56, // 87: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,  // 88: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	71, // 89: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,  // 90: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -7210,6 +7267,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_RaiseLevel)(nil),
 		(*Command_MarkState)(nil),
 		(*Command_RecordComparison)(nil),
+		(*Command_RecordBackup)(nil),
 		(*Command_PublishDefinition)(nil),
 		(*Command_SetDefinitionStatus)(nil),
 		(*Command_CreateJob)(nil),
@@ -7254,17 +7312,17 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_SetClosed)(nil),
 		(*Command_PutFirst)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[20].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[54].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[21].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[36].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[55].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   73,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -30,6 +30,9 @@ If stored files cannot be read on any node, the backup is saved without them, an
 }
 
 func saveBackup(c *userapi.Client, ctx context.Context, path string) (s backupfile.Summary, err error) {
+	if path == "-" {
+		return s, errors.New("a backup cannot go to the standard output; give the name of a file")
+	}
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) { // an older backup may have a file that is lost now
 		return s, fmt.Errorf("%s exists, or cannot be created; choose another name", path)
 	}
@@ -39,7 +42,7 @@ func saveBackup(c *userapi.Client, ctx context.Context, path string) (s backupfi
 	})
 	switch {
 	case errors.Is(err, backupfile.ErrDamaged):
-		return s, fmt.Errorf("%w; nothing was saved; see the log of the coordinator", err)
+		return s, fmt.Errorf("%w; nothing was saved; see the log of the coordinator, and run the command again", err)
 	case err == nil && s.Missing > 0:
 		return s, fmt.Errorf("%s is saved, but without %d files that no node could read; "+
 			"the log of the coordinator names them; keep your older backups", path, s.Missing)

@@ -11,7 +11,7 @@ import (
 
 // sendBackup answers a POST, so that a link cannot make the browser of an operator load all data.
 func (h *Handlers) sendBackup(c *fiber.Ctx) error {
-	write, err := h.Backups.Prepare(request.Principal(c))
+	write, err := h.Backups.Prepare(request.Context(c), request.Principal(c))
 	if err != nil {
 		return err
 	}
