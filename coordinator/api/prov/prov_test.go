@@ -399,7 +399,14 @@ func TestPreferences(t *testing.T) {
 			return w.Get(c.path + form + c.form + query)
 		}
 		plain := get("json", "").Text()
-		if ivoa := get("json", "model=ivoa&nothing=1").Text(); ivoa == plain || !strings.Contains(ivoa, "voprov:") {
+		want := 200 // UWS ignores unknown parameters, and the JSON API refuses them
+		if strings.HasPrefix(c.path, whole) {
+			want = 400
+		}
+		if a := get("json", "nothing=1"); a.Status != want {
+			t.Errorf("%s with an unknown parameter: %d", c.path, a.Status)
+		}
+		if ivoa := get("json", "model=ivoa").Text(); ivoa == plain || !strings.Contains(ivoa, "voprov:") {
 			t.Errorf("%s: %.200s", c.path, ivoa)
 		}
 		if w3c := get("json", "MODEL=W3C").Text(); w3c != plain {
