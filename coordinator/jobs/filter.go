@@ -12,7 +12,7 @@ import (
 )
 
 // filter returns the check for the parts of a query that no index answers, or nil if there are none. It sees a job as p
-// does, so that nobody can search for secrets or hidden inputs.
+// does, so that users cannot search for secrets or hidden inputs.
 func (s *Service) filter(v *state.View, p auth.Principal, q *Query) func(*state.Job) (bool, error) {
 	needsSpec := q.Input != "" || len(q.Parameters) > 0
 	if !needsSpec && q.Label == "" && q.Version == "" && !q.Shared {
@@ -54,7 +54,7 @@ func (j *Job) lacksValue(f userapi.Field) bool {
 	return !p.Contains(values, f.Value)
 }
 
-// matchesPattern reports whether a whole text matches a pattern in which * stands for any text. An empty text matches
+// matchesPattern reports whether a whole text matches a pattern in which * matches any text. An empty text matches
 // nothing.
 func matchesPattern(pattern, text string) bool {
 	parts := strings.Split(pattern, "*")

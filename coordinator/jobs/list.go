@@ -23,8 +23,8 @@ type Query struct {
 	Phases        []string        // the union of these; none: every phase but ARCHIVED; a full id in Search finds any job
 	Version       string          // of the definition; empty: all
 	After, Before time.Time       // of the creation
-	Label         string          // the whole label; * stands for any text
-	Input         string          // the file name of an input, or the name of the input; * stands for any text
+	Label         string          // the whole label; * matches any text
+	Input         string          // the file name of an input, or the name of the input; * matches any text
 	Parameters    []userapi.Field // values that the job has, also by default
 	Site          string          // of the newest attempt; empty: all
 	// Owner selects the jobs of one owner, for operators. Others see only their own jobs. Empty: all that the user may see.

@@ -89,8 +89,8 @@ type JobQuery struct {
 	Definition    string    // name, or name@version
 	Phases        []string  // any of these
 	After, Before time.Time // of the creation
-	Label         string    // the whole label; * stands for any text
-	Input         string    // the file name of an input, or the name of the input; * stands for any text
+	Label         string    // the whole label; * matches any text
+	Input         string    // the file name of an input, or the name of the input; * matches any text
 	Parameters    []string  // NAME=VALUE; the job has all of these
 	Site          string    // of the newest attempt
 	Owner         string    // for operators; others see only their own jobs

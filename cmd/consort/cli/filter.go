@@ -34,11 +34,11 @@ type jobFilter struct {
 
 func (a *App) addFilterFlags(cmd *cobra.Command, f *jobFilter) {
 	flags, q := pflag.NewFlagSet("filters", pflag.ContinueOnError), &f.query
-	flags.StringVar(&q.Label, "label", "", "only jobs with exactly this `label`; * stands for any text")
+	flags.StringVar(&q.Label, "label", "", "only jobs with exactly this `label`; * matches any text")
 	flags.StringVar(&q.Search, "search", "",
 		"only jobs with these `words` in the label, the definition or an input's file name, or with this id or SHA-256")
 	flags.StringArrayVarP(&q.Parameters, "param", "p", nil, "only jobs with this value, `NAME=VALUE`; repeatable")
-	flags.StringVar(&q.Input, "input", "", "only jobs with an input or input file of this `name`; * stands for any text")
+	flags.StringVar(&q.Input, "input", "", "only jobs with an input or input file of this `name`; * matches any text")
 	flags.StringArrayVar(&q.Phases, "phase", nil, "only jobs in this `phase`; repeatable")
 	flags.StringVar(&q.Definition, "definition", "", "only jobs of this code, `NAME[@VERSION]`")
 	flags.StringVar(&q.Site, "site", "", "only jobs at the site with this `name`")
