@@ -251,3 +251,27 @@ type Shortener interface {
 	// Shorten reduces the wall time of jobs in the queue.
 	Shorten(ctx context.Context, refs []Ref, wall time.Duration) error
 }
+
+// ArraySubmitter is implemented by a System that has native arrays: many equal jobs by one submit, with one name.
+//
+// Members have the indexes 1 to size, also if the batch system counts from 0. Apart from the submit, each member is a job
+// like any other:
+//
+//   - It has an id of its own that never changes, of letters, digits, '.', '_' and '-', such as "17_3". If wrapper.sh
+//     writes an id to the file started, it must be this one.
+//   - Queue returns one Status for each member, also while they wait: with its id, the name of the array, and its Index.
+//     A job that is in no array has the Index 0.
+//   - History gets refs with the name of the array and the Index, with or without the id.
+//   - Cancel and Shorten select a member by its id alone, and leave the other members as they are.
+type ArraySubmitter interface {
+	// IndexVariable returns the name of the environment variable in which the script of a member gets its index.
+	IndexVariable() string
+
+	// SubmitArray submits size members, at least 2, and returns their ids in the order of the indexes. It takes all or
+	// none. Errors are those of a Result. After ErrRejected and ErrBusy, the Tracker submits the jobs one by one.
+	//
+	// spec is used like that of a single job. Name is the name of the array. Resources and limits are those of each
+	// member. Dir is a folder of the array. Wrapper is a script there, which runs the wrapper of the member that
+	// IndexVariable selects. Job and Epoch are those of the first member.
+	SubmitArray(ctx context.Context, spec Spec, size int) (ids []string, err error)
+}

@@ -26,6 +26,10 @@ const (
 	StartedFile = "started" // written before the code is started; it prevents a second start
 	ExitFile    = "exit"    // written when the code has ended and its outputs are on disk
 
+	// LogFile has messages of the batch system about the job, such as why it was killed, and of the shell, if the wrapper
+	// could not start. It has no output of the code.
+	LogFile = "batch.log"
+
 	endedFile = "exit.new" // the first name of ExitFile, when the code has ended
 )
 

@@ -5,18 +5,16 @@
 //   - submit.go: the options of sbatch, and the meaning of its messages
 //   - parse.go: the output of squeue, sacct and sinfo
 //   - check.go: problems that an administrator can correct
-//   - command.go: how commands run
 package slurm
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/batch/program"
 )
 
 // Config configures a System. The zero value is usable.
@@ -26,7 +24,7 @@ type Config struct {
 }
 
 // System is a Slurm cluster. It implements batch.System.
-type System struct{ cfg Config }
+type System struct{ runner program.Runner }
 
 var (
 	_ batch.System    = (*System)(nil)
@@ -35,13 +33,11 @@ var (
 
 // New returns a System. It starts nothing; see Check.
 func New(cfg Config) *System {
-	if cfg.Timeout == 0 {
-		cfg.Timeout = 30 * time.Second
+	env := append(program.Inherit("SLURM_CONF"), "SLURM_TIME_FORMAT=%s")
+	if cfg.ConfFile != "" {
+		env = append(env, "SLURM_CONF="+cfg.ConfFile)
 	}
-	if cfg.ConfFile == "" {
-		cfg.ConfFile = os.Getenv("SLURM_CONF")
-	}
-	return &System{cfg}
+	return &System{program.Runner{Timeout: cfg.Timeout, Env: env}}
 }
 
 // Capacity returns the partitions, the default one first.
@@ -58,7 +54,7 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 }
 
 func (s *System) partitions(ctx context.Context) ([]partition, error) {
-	out, err := s.query(ctx, "sinfo", "--noheader", "--exact", "--format="+partitionFormat)
+	out, err := s.runner.Query(ctx, "sinfo", "--noheader", "--exact", "--format="+partitionFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +63,7 @@ func (s *System) partitions(ctx context.Context) ([]partition, error) {
 
 // Queue returns the jobs of the agent's account. Slurm lists a job for some minutes after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.query(ctx, "squeue", "--me", "--noheader", "--states=all", "--format="+queueFormat)
+	out, err := s.runner.Query(ctx, "squeue", "--me", "--noheader", "--states=all", "--format="+queueFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +110,7 @@ func (s *System) history(ctx context.Context, refs []batch.Ref, found map[batch.
 	if refs[0].ID != "" {
 		selected = []string{"--jobs=" + joinIDs(refs)}
 	}
-	out, err := s.query(ctx, "sacct", append(selected, "--noheader", "--parsable2", "--noconvert", "--duplicates",
+	out, err := s.runner.Query(ctx, "sacct", append(selected, "--noheader", "--parsable2", "--noconvert", "--duplicates",
 		"--format="+historyFormat)...)
 	if err != nil {
 		return err
@@ -156,7 +152,7 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 		for _, r := range some {
 			args = append(args, r.ID)
 		}
-		if _, err := s.query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
+		if _, err := s.runner.Query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
 			return err
 		}
 	}
@@ -167,19 +163,10 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 // account, and lets it wait.
 func (s *System) Shorten(ctx context.Context, refs []batch.Ref, wall time.Duration) error {
 	for some := range slices.Chunk(refs, maxRefs) {
-		_, err := s.query(ctx, "scontrol", "update", "JobId="+joinIDs(some), "TimeLimit="+minutes(wall))
+		_, err := s.runner.Query(ctx, "scontrol", "update", "JobId="+joinIDs(some), "TimeLimit="+minutes(wall))
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// query runs a command that changes nothing if it fails. Its errors wrap batch.ErrUnavailable.
-func (s *System) query(ctx context.Context, name string, args ...string) (string, error) {
-	a := s.run(ctx, nil, name, args...)
-	if a.err != nil {
-		return "", fmt.Errorf("%w: %w", batch.ErrUnavailable, a.err)
-	}
-	return a.out, nil
 }

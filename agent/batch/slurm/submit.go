@@ -2,10 +2,7 @@ package slurm
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -13,40 +10,18 @@ import (
 	"unicode"
 
 	"consort/agent/batch"
-	"consort/agent/jobfile"
+	"consort/agent/batch/program"
 )
 
 // Submit submits jobs, one after the other. A script that is not complete is refused.
 func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	results := make([]batch.Result, len(specs))
-	for i, spec := range specs {
-		id, err := s.submit(ctx, spec)
-		results[i] = batch.Result{ID: id, Err: err}
-		if err == nil || errors.Is(err, batch.ErrRejected) {
-			continue
-		}
-		for j := i + 1; j < len(specs); j++ {
-			results[j].Err = fmt.Errorf("%w: not tried after another submit: %w", batch.ErrBusy, err)
-		}
-		break
-	}
-	return results
+	return program.SubmitEach(ctx, specs, s.submit)
 }
 
 func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
-	if err := ctx.Err(); err != nil {
-		return "", fmt.Errorf("%w: %w", batch.ErrBusy, err)
-	}
-	if err := errors.Join(spec.Validate(), CheckOptions(spec.Placement.Options)); err != nil {
-		return "", reject(err)
-	}
-	if err := batch.CheckWrapper(spec.Wrapper); err != nil {
-		return "", reject(err)
-	}
-	// sbatch would follow a link that a code puts in place of the script, so it gets the open file.
-	script, _, err := jobfile.Open(filepath.Dir(spec.Dir), spec.Wrapper)
+	script, err := program.OpenWrapper(spec, func(p batch.Placement) error { return CheckOptions(p.Options) })
 	if err != nil {
-		return "", reject(err)
+		return "", err
 	}
 	defer script.Close()
 
@@ -56,20 +31,13 @@ func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
 	}
 	// srun does not use the cores per task of the job, but reads this variable, which the job inherits.
 	cores := "SRUN_CPUS_PER_TASK=" + strconv.Itoa(max(1, spec.Resources.Cores))
-	a := s.run(ctx, func(cmd *exec.Cmd) {
-		cmd.Env, cmd.Stdin = append(cmd.Env, cores), script
-	}, "sbatch", options(spec, wall)...)
-	if err := a.submitError(); err != nil {
-		return "", err
-	}
-	return submittedID(a.out), nil
-}
 
-func reject(err error) error {
-	if errors.Is(err, batch.ErrRejected) {
-		return err
-	}
-	return fmt.Errorf("%w: %w", batch.ErrRejected, err)
+	// When Slurm takes no jobs at the moment, sbatch says "retrying", waits, and tries again for two minutes. It would
+	// block the agent for that time. The first wait is a second long, so no job is being submitted when it is stopped.
+	a := s.runner.Run(ctx, program.Command{
+		Name: "sbatch", Args: options(spec, wall), Env: []string{cores}, Stdin: script, IsSubmit: true, StopAt: "retrying",
+	})
+	return submittedID(a.Out), submitError(a)
 }
 
 // options returns the options of sbatch. The last one of two equal options counts, so those of the policy come first.
@@ -90,7 +58,7 @@ func options(spec batch.Spec, wall string) []string {
 	add("job-name", spec.Name)
 	add("comment", comment(spec))
 	add("chdir", spec.Dir)
-	add("output", strings.ReplaceAll(spec.Dir, "%", "%%")+"/"+LogFile)
+	add("output", strings.ReplaceAll(spec.Dir, "%", "%%")+"/"+batch.LogFile)
 	add("open-mode", "append")
 
 	add("nodes", strconv.Itoa(max(1, r.Nodes)))
@@ -108,10 +76,6 @@ func options(spec batch.Spec, wall string) []string {
 	add("time", wall)
 	return args
 }
-
-// LogFile is the name of the file in an attempt's folder with messages of Slurm about the job, such as why it was
-// killed, and of the shell, if the wrapper could not start. It has no output of the code.
-const LogFile = "batch.log"
 
 // comment describes the job for people who look at the queue.
 func comment(spec batch.Spec) string {
@@ -192,19 +156,9 @@ func submittedID(out string) string {
 
 // submitError returns the meaning of an answer of sbatch. It is nil if there is a job id, also if sbatch was killed
 // after that.
-func (a answer) submitError() error {
-	kind := batch.ErrRejected
-	switch {
-	case submittedID(a.out) != "":
+func submitError(a program.Answer) error {
+	if submittedID(a.Out) != "" {
 		return nil
-	case a.err == nil:
-		return fmt.Errorf("%w: sbatch printed %.80q in place of a job id", batch.ErrAmbiguous, a.out)
-	case !a.started, a.isRetrying:
-		kind = batch.ErrBusy
-	case !a.isComplete, noAnswer.MatchString(a.message):
-		kind = batch.ErrAmbiguous
-	case notNow.MatchString(a.message):
-		kind = batch.ErrBusy
 	}
-	return fmt.Errorf("%w: %w", kind, a.err)
+	return a.SubmitError(noAnswer, notNow)
 }

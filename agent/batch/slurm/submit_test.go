@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/batch/program"
 	"consort/shared/siteapi"
 )
 
@@ -29,12 +30,12 @@ func TestMessagesOfSbatch(t *testing.T) {
 		failed + "Transport endpoint is not connected":                             batch.ErrAmbiguous,
 		failed + "Zero Bytes were transmitted or received":                         batch.ErrAmbiguous,
 	} {
-		a := answer{message: message, err: errors.New(message), started: true, isComplete: true}
-		if err := a.submitError(); !errors.Is(err, want) {
+		a := program.Answer{Message: message, Err: errors.New(message), Started: true, IsComplete: true}
+		if err := submitError(a); !errors.Is(err, want) {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}
-	if err := (answer{out: "Submitted batch job 7"}).submitError(); !errors.Is(err, batch.ErrAmbiguous) {
+	if err := submitError(program.Answer{Out: "Submitted batch job 7"}); !errors.Is(err, batch.ErrAmbiguous) {
 		t.Error(err)
 	}
 }
@@ -53,7 +54,7 @@ func TestSubmittedID(t *testing.T) {
 		if got := submittedID(out); got != want {
 			t.Errorf("%q: id %q, want %q", out, got, want)
 		}
-		if err := (answer{out: out}).submitError(); (err == nil) != (want != "") {
+		if err := submitError(program.Answer{Out: out}); (err == nil) != (want != "") {
 			t.Errorf("%q: %v", out, err)
 		}
 	}

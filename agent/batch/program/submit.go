@@ -1,0 +1,74 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"consort/agent/batch"
+	"consort/agent/jobfile"
+)
+
+// SubmitEach implements batch.System.Submit by a function that submits one job and returns its id.
+func SubmitEach(ctx context.Context, specs []batch.Spec,
+	submit func(context.Context, batch.Spec) (string, error),
+) []batch.Result {
+	results := make([]batch.Result, len(specs))
+	for i, spec := range specs {
+		id, err := submit(ctx, spec)
+		results[i] = batch.Result{ID: id, Err: err}
+		if err == nil || errors.Is(err, batch.ErrRejected) {
+			continue
+		}
+		for j := i + 1; j < len(specs); j++ {
+			results[j].Err = fmt.Errorf("%w: not tried after another submit: %w", batch.ErrBusy, err)
+		}
+		break
+	}
+	return results
+}
+
+// OpenWrapper is the first step of each submit. It checks the job or array, and returns its open script, which the
+// caller closes. Errors wrap batch.ErrRejected. A submit command would follow a link that a code puts in place of the
+// script. So a command that reads the script must get the open file.
+func OpenWrapper(spec batch.Spec, checkPlacement func(batch.Placement) error) (*os.File, error) {
+	if err := errors.Join(spec.Validate(), checkPlacement(spec.Placement)); err != nil {
+		return nil, Reject(err)
+	}
+	if err := batch.CheckWrapper(spec.Wrapper); err != nil {
+		return nil, Reject(err)
+	}
+	script, _, err := jobfile.Open(filepath.Dir(spec.Dir), spec.Wrapper)
+	if err != nil {
+		return nil, Reject(err)
+	}
+	return script, nil
+}
+
+// Reject returns err as a batch.ErrRejected.
+func Reject(err error) error {
+	if errors.Is(err, batch.ErrRejected) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", batch.ErrRejected, err)
+}
+
+// SubmitError returns the meaning of the answer of a submit command that has printed no job id. noAnswer matches the
+// messages after which the batch system may have the job. notNow matches those for a job that it may take later.
+func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
+	kind := batch.ErrRejected
+	switch {
+	case a.Err == nil:
+		return fmt.Errorf("%w: the submit command printed %.80q in place of a job id", batch.ErrAmbiguous, a.Out)
+	case !a.Started, a.IsStopped:
+		kind = batch.ErrBusy
+	case !a.IsComplete, noAnswer.MatchString(a.Message):
+		kind = batch.ErrAmbiguous
+	case notNow.MatchString(a.Message):
+		kind = batch.ErrBusy
+	}
+	return fmt.Errorf("%w: %w", kind, a.Err)
+}
