@@ -21,13 +21,14 @@ const (
 
 // report is what a node says about itself.
 type report struct {
-	Version string
-	Level   uint32
-	Applied uint64
-	Free    uint64
-	Clock   time.Time
-	Store   string // settings of its file store
-	Unfit   string // why it should not lead, or ""
+	Version      string
+	Level        uint32
+	Applied      uint64
+	Free         uint64
+	Clock        time.Time
+	Store        string // settings of its file store
+	StoreProblem string // why it cannot use that store
+	Unfit        string // why it should not lead, or ""
 }
 
 // contact is the last report of a node.
@@ -91,6 +92,7 @@ func (s *Service) ownReport() report {
 	r := report{
 		Version: s.cfg.Self.Version, Level: s.cfg.Self.Level, Applied: s.cfg.Replica.Status().Applied, Free: free,
 		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
+		StoreProblem: s.cfg.Files.Problem(),
 	}
 	if low && r.Unfit == "" {
 		r.Unfit = "its disk is nearly full"

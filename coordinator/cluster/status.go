@@ -64,6 +64,9 @@ func (s *Service) clusterProblems(nodes []node, leader string) []string {
 
 func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []string) {
 	for _, n := range nodes {
+		if n.reachable && n.StoreProblem != "" {
+			problems = append(problems, "node "+n.ID+" "+n.StoreProblem)
+		}
 		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
 			problems = append(problems, fmt.Sprintf("node %s has the file store %q, node %s has %q; make [files] the same",
 				n.ID, n.Store, s.cfg.Self.Id, own))

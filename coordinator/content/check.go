@@ -1,14 +1,13 @@
 package content
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"os"
 	"syscall"
 	"time"
-
-	"golang.org/x/sync/singleflight"
 
 	"consort/shared/retry"
 )
@@ -18,100 +17,56 @@ const (
 	restFactor    = 4                  // after reading for a time t, the check pauses for 4 t
 )
 
-// checks remembers which stored files are intact. Each file is read once before it is opened for the first time. In the
-// background all files are read in the order of their SHA-256. So checkedUpTo is enough to remember most of them.
-type checks struct {
-	reads singleflight.Group // several requests for a file wait for the same check
-
-	mu            sync.Mutex
-	firstPassDone bool            // all files were read
-	checkedUpTo   string          // the last file that the first pass has read
-	intact        map[string]bool // files after checkedUpTo that were read or stored
-	damaged       map[string]bool
-}
-
-func newChecks() *checks {
-	return &checks{intact: map[string]bool{}, damaged: map[string]bool{}}
-}
-
-// state returns whether a file is damaged, and whether that is known.
-func (c *checks) state(sum string) (damaged, known bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.damaged[sum] {
-		return true, true
-	}
-	return false, c.firstPassDone || sum <= c.checkedUpTo || c.intact[sum]
-}
-
-// setDamaged remembers whether a file is damaged.
-func (c *checks) setDamaged(sum string, damaged bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.damaged, sum)
-	if damaged {
-		c.damaged[sum] = true
-		return
-	}
-	if !c.firstPassDone && sum > c.checkedUpTo {
-		c.intact[sum] = true
-	}
-}
-
-// forget removes the state of a removed file.
-func (c *checks) forget(sum string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.intact, sum)
-	delete(c.damaged, sum)
-}
-
-// setCheckedUpTo remembers that the first pass has read all files up to sum.
-func (c *checks) setCheckedUpTo(sum string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.firstPassDone {
-		c.checkedUpTo = sum
-		delete(c.intact, sum)
-	}
-}
-
-func (c *checks) endFirstPass() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.firstPassDone, c.intact = true, map[string]bool{}
-}
-
-// checkOnce fails with ErrCorrupt if a file is damaged. It reads the file if it was not checked before.
-func (s *Store) checkOnce(sum string) error {
-	damaged, known := s.checks.state(sum)
-	if !known {
-		// The check has no context of a client, because other clients may wait for it too.
-		_, err, _ := s.checks.reads.Do(sum, func() (any, error) { return nil, s.Verify(context.Background(), sum) })
-		return err
-	}
-	if damaged {
-		return fmt.Errorf("%s: %w", sum, ErrCorrupt)
-	}
-	return nil
-}
-
 // Verify reads a stored file. It fails with ErrCorrupt if the content has changed, and remembers that.
 func (s *Store) Verify(ctx context.Context, sum string) error {
-	err := s.compare(ctx, sum)
-	switch {
-	case errors.Is(err, ErrCorrupt):
-		s.markDamaged(sum)
-	case err == nil:
-		s.checks.setDamaged(sum, false)
-	}
+	_, err := s.verify(ctx, sum)
 	return err
+}
+
+func (s *Store) verify(ctx context.Context, sum string) (Checksums, error) {
+	h, err := s.compare(ctx, sum)
+	if errors.Is(err, ErrCorrupt) {
+		s.markDamaged(sum)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.knownDamage.Delete(sum)
+	s.removing.RLock()
+	defer s.removing.RUnlock()
+	s.saveChecksums(h)
+	return h.Checksums(), nil
+}
+
+// Checksums returns those of a large stored file. If they are missing or damaged, it makes them by Verify.
+func (s *Store) Checksums(file File) (Checksums, error) {
+	if saved, _ := os.ReadFile(s.checksumsPath(file.SHA256)); Checksums(saved).BelongTo(file) {
+		return saved, nil
+	}
+	// The check has no context of a client, because other clients may wait for it too.
+	made, err, _ := s.verifying.Do(file.SHA256, func() (any, error) { return s.verify(context.Background(), file.SHA256) })
+	if err == nil && !made.(Checksums).BelongTo(file) {
+		err = fmt.Errorf("%w: it was just repaired", ErrAway) // the size was that of the damaged copy
+	}
+	return made.(Checksums), err
+}
+
+// saveChecksums needs no sync and may fail, because checksums can be made again. The caller holds removing.
+func (s *Store) saveChecksums(h *Hasher) {
+	if h.size <= SmallFile {
+		return
+	}
+	sum, checksums := h.File().SHA256, h.Checksums()
+	saved, _ := os.ReadFile(s.checksumsPath(sum))
+	if _, err := os.Stat(s.pathOf(sum)); err == nil && !bytes.Equal(saved, checksums) {
+		_ = os.WriteFile(s.checksumsPath(sum), checksums, 0o600)
+	}
 }
 
 func (s *Store) markDamaged(sum string) {
 	s.log.Error("a stored file is damaged; if there is no other copy, restore it from a backup, or upload it again",
 		"file", s.pathOf(sum))
-	s.checks.setDamaged(sum, true)
+	s.knownDamage.Store(sum, true)
 	if s.damaged != nil {
 		s.damaged(sum)
 	}
@@ -127,7 +82,6 @@ func (s *Store) RunChecks(ctx context.Context) error {
 			if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrNotFound) {
 				return err
 			}
-			s.checks.setCheckedUpTo(b.SHA256)
 			return retry.Sleep(ctx, restFactor*time.Since(begun))
 		})
 		if ctx.Err() != nil {
@@ -140,7 +94,6 @@ func (s *Store) RunChecks(ctx context.Context) error {
 			}
 			continue
 		}
-		s.checks.endFirstPass()
 		if retry.Sleep(ctx, checkInterval) != nil {
 			return nil
 		}

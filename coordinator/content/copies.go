@@ -4,25 +4,25 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"consort/shared/atomicfile"
 	"consort/shared/failpoint"
-	"consort/shared/ids"
 )
 
-const (
-	// syncWorkers is how many files are synced at the same time. The file system writes their metadata together.
-	syncWorkers = 32
-	slowCopy    = 5 << 20 // bytes per second
-)
+const slowCopy = 5 << 20 // bytes per second
 
-// ReceiveCopy reads a known file from r. The caller must then call finish, which moves it into the store; that takes
-// long, and can be done for many files at once. The file is durable after SyncFolders. The error is ErrCorrupt if r has
-// other bytes.
-func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (finish func() error, err error) {
+// Copy is a checked file that is not durable yet.
+type Copy struct {
+	path   string
+	hasher *Hasher
+}
+
+// ReceiveCopy reads a known file from r. The caller must pass it to StoreCopies. The error is ErrCorrupt if r has other
+// bytes.
+func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (*Copy, error) {
 	if err := s.space.checkSoft(); err != nil {
 		return nil, err
 	}
@@ -31,9 +31,12 @@ func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (finish
 	switch {
 	case err != nil:
 		return nil, err
-	case got == want:
-		return func() error { return s.moveInSynced(f, want.SHA256) }, nil
-	case got.Size < want.Size:
+	case got.File() == want:
+		StartWriteback(f, 0, want.Size)
+		if err = f.Close(); err == nil {
+			return &Copy{f.Name(), got}, nil
+		}
+	case got.size < want.Size:
 		err = io.ErrUnexpectedEOF
 	default:
 		err = ErrCorrupt
@@ -42,39 +45,54 @@ func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (finish
 	return nil, fmt.Errorf("the copy of %s: %w", want.SHA256, err)
 }
 
-// Renew checks a file and sets its time to now, as if it were stored again.
-func (s *Store) Renew(ctx context.Context, sum string) error {
-	f, err := s.Open(sum)
+// StoreCopies moves copies into the store. They are durable after SyncFolders. All are synced before the first is moved:
+// each change between two syncs would make the file system write its journal again.
+func (s *Store) StoreCopies(copies []*Copy) error {
+	var syncs errgroup.Group
+	syncs.SetLimit(syncWorkers)
+	for _, c := range copies {
+		syncs.Go(c.sync)
+	}
+	err := syncs.Wait()
+	for _, c := range copies {
+		if err == nil {
+			err = s.MoveIn(c.path, c.hasher.File().SHA256, c.hasher)
+		}
+		if err != nil {
+			os.Remove(c.path)
+		}
+	}
+	if err != nil {
+		return DiskError("store a copy", err)
+	}
+	return nil
+}
+
+func (c *Copy) sync() error {
+	f, err := os.Open(c.path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if f.Size() > SmallFile && !s.justChecked.Has(sum) {
+	return f.Sync()
+}
+
+// Renew checks a file and sets its time to now, as if it were stored again.
+func (s *Store) Renew(ctx context.Context, sum string) error {
+	file, err := s.Stat(sum)
+	if err != nil {
+		return err
+	}
+	if !s.justChecked.Has(sum) {
 		if err := s.Verify(ctx, sum); err != nil {
 			return err
 		}
-		s.markChecked(sum)
+		s.markChecked(file)
 	}
 	return s.touch(sum)
 }
 
-// markChecked lets Renew trust a large file for as long as another node may need to copy or check it.
-func (s *Store) markChecked(sum string) {
-	if f, _ := s.Stat(sum); f.Size > SmallFile {
-		s.justChecked.Add(sum, 30*time.Second+time.Duration(f.Size/slowCopy)*time.Second)
-	}
-}
-
-// SyncFolders makes the names of stored files durable.
-func (s *Store) SyncFolders(sums []string) error {
-	var syncs errgroup.Group
-	syncs.SetLimit(syncWorkers)
-	begun := map[string]bool{}
-	for _, sum := range sums {
-		if ids.ValidSHA256(sum) && !begun[s.Folder(sum)] {
-			begun[s.Folder(sum)] = true
-			syncs.Go(func() error { return atomicfile.SyncDir(s.Folder(sum)) })
-		}
-	}
-	return syncs.Wait()
+// markChecked lets Renew trust a file for as long as another node may need to copy or check it.
+func (s *Store) markChecked(f File) {
+	s.justChecked.Add(f.SHA256, 10*time.Second+time.Duration(f.Size/slowCopy)*time.Second)
 }

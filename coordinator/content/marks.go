@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Marks is a small set of files, each of which leaves it after a time. The zero value is empty.
+// Marks is a set of files, each of which leaves it after a time. The zero value is empty.
 type Marks struct {
-	mu    sync.Mutex
-	until map[string]time.Time
+	mu      sync.Mutex
+	until   map[string]time.Time
+	cleaned time.Time
 }
 
 // Add adds a file for a time.
@@ -20,7 +21,10 @@ func (m *Marks) Add(sum string, d time.Duration) {
 		m.until = map[string]time.Time{}
 	}
 	now := time.Now()
-	maps.DeleteFunc(m.until, func(_ string, until time.Time) bool { return now.After(until) })
+	if now.Sub(m.cleaned) > time.Minute {
+		maps.DeleteFunc(m.until, func(_ string, until time.Time) bool { return now.After(until) })
+		m.cleaned = now
+	}
 	m.until[sum] = now.Add(d)
 }
 

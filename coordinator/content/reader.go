@@ -1,6 +1,7 @@
 package content
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -9,7 +10,7 @@ import (
 	"sync"
 )
 
-// SmallFile is the size up to which a file is checked each time before it is read.
+// SmallFile is the size up to which a file is checked each time before it is read. Larger ones have Checksums.
 const SmallFile = 1 << 20
 
 // Source has the bytes of a file.
@@ -28,6 +29,25 @@ type Reader struct {
 func NewReader(source Source, size int64) *Reader {
 	return &Reader{io.NewSectionReader(source, 0, size), source}
 }
+
+// ReadSmall reads a file into memory, and closes the source. If the file is damaged, it calls damaged, and fails with
+// ErrCorrupt.
+func ReadSmall(source Source, file File, damaged func()) (*Reader, error) {
+	defer source.Close()
+	data := make([]byte, file.Size)
+	if _, err := source.ReadAt(data, 0); err != nil && err != io.EOF && !isDiskError(err) {
+		return nil, err
+	}
+	if sum := sha256.Sum256(data); hex.EncodeToString(sum[:]) != file.SHA256 {
+		damaged()
+		return nil, fmt.Errorf("%s: %w", file.SHA256, ErrCorrupt)
+	}
+	return NewReader(inMemory{bytes.NewReader(data)}, file.Size), nil
+}
+
+type inMemory struct{ io.ReaderAt }
+
+func (inMemory) Close() error { return nil }
 
 // NewCheckingReader returns a Reader that hashes what is read in order from the begin. If the file turns out to be
 // damaged, it calls damaged, and returns ErrCorrupt in place of the last bytes.

@@ -5,14 +5,13 @@
 // still needed, and remove the others (package housekeeping). Package uploads receives the files of sites.
 //
 //	<dir>/sha256/ab/<64 hex digits>    stored files, read only
+//	<dir>/checksums/<64 hex digits>    Checksums of the large ones
 //	<dir>/tmp/                         files that are being written; Open removes them
 package content
 
 import (
 	"bufio"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +22,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"consort/shared/atomicfile"
 	"consort/shared/ids"
@@ -74,7 +75,9 @@ type Store struct {
 	// is not removed as an old one.
 	removing sync.RWMutex
 
-	checks      *checks
+	folders     map[string]*folder // by the first two digits
+	verifying   singleflight.Group // several requests for a file wait for the same check
+	knownDamage sync.Map           // by SHA-256
 	damaged     func(sum string)
 	justChecked Marks
 	uploads     uploadTimes
@@ -93,21 +96,23 @@ func Open(cfg Config) (*Store, error) {
 		cfg.WallClock = time.Now
 	}
 	s := &Store{
-		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, space: newSpace(cfg.SpaceLimits, cfg.Dir), checks: newChecks(),
-		damaged: cfg.Damaged,
+		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, space: newSpace(cfg.SpaceLimits, cfg.Dir),
+		folders: map[string]*folder{}, damaged: cfg.Damaged,
 	}
 	s.buffers.New = func() any { return new([copyBuffer]byte) }
 
 	if err := os.RemoveAll(s.tmpDir()); err != nil {
 		return nil, fmt.Errorf("empty the store's tmp: %w", err)
 	}
-	for _, d := range []string{s.dir, s.tmpDir(), filepath.Join(s.dir, "sha256")} {
+	for _, d := range []string{s.dir, s.tmpDir(), s.checksumsPath(""), filepath.Join(s.dir, "sha256")} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return nil, fmt.Errorf("make the store: %w", err)
 		}
 	}
 	for i := range 256 {
-		err := os.Mkdir(filepath.Join(s.dir, "sha256", fmt.Sprintf("%02x", i)), 0o700)
+		digits := fmt.Sprintf("%02x", i)
+		s.folders[digits] = &folder{path: filepath.Join(s.dir, "sha256", digits)}
+		err := os.Mkdir(s.folders[digits].path, 0o700)
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return nil, fmt.Errorf("make the store: %w", err)
 		}
@@ -121,8 +126,10 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) tmpDir() string           { return filepath.Join(s.dir, "tmp") }
-func (s *Store) pathOf(sum string) string { return filepath.Join(s.Folder(sum), sum) }
+func (s *Store) tmpDir() string                  { return filepath.Join(s.dir, "tmp") }
+func (s *Store) pathOf(sum string) string        { return filepath.Join(s.folder(sum).path, sum) }
+func (s *Store) folder(sum string) *folder       { return s.folders[sum[:2]] }
+func (s *Store) checksumsPath(sum string) string { return filepath.Join(s.dir, "checksums", sum) }
 
 // Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, ErrDiskLow,
 // or the error of ctx or r. Then nothing is stored.
@@ -134,40 +141,45 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error)
 	// Many files are empty, for example the standard error of most jobs. They need no new file.
 	start := bufio.NewReaderSize(r, 512)
 	if _, err := start.Peek(1); errors.Is(err, io.EOF) && s.Renew(ctx, emptySHA256) == nil {
-		return File{SHA256: emptySHA256}, atomicfile.SyncDir(s.Folder(emptySHA256))
+		return File{SHA256: emptySHA256}, s.folder(emptySHA256).sync()
 	}
 
-	f, stored, err := s.writeTemporary(ctx, start, limit)
+	f, h, err := s.writeTemporary(ctx, start, limit)
 	if err == nil {
-		err = s.moveInSynced(f, stored.SHA256)
+		err = s.moveInSynced(f, h)
 	}
 	if err != nil {
 		return File{}, err
 	}
-	return stored, atomicfile.SyncDir(s.Folder(stored.SHA256))
+	stored := h.File()
+	return stored, s.folder(stored.SHA256).sync()
 }
 
 // writeTemporary returns an open file with the bytes of r.
-func (s *Store) writeTemporary(ctx context.Context, r io.Reader, limit int64) (*os.File, File, error) {
+func (s *Store) writeTemporary(ctx context.Context, r io.Reader, limit int64) (*os.File, *Hasher, error) {
 	f, err := os.CreateTemp(s.tmpDir(), "put-")
 	if err != nil {
-		return nil, File{}, DiskError("open a temporary file", err)
+		return nil, nil, DiskError("open a temporary file", err)
 	}
 	written, err := s.copyHashed(ctx, f, r, limit)
 	if err != nil {
 		discard(f)
-		return nil, File{}, err
+		return nil, nil, err
 	}
 	return f, written, nil
 }
 
 // moveInSynced syncs a temporary file, moves it into the store and closes it.
-func (s *Store) moveInSynced(f *os.File, sum string) error {
-	defer discard(f)
-	if err := f.Sync(); err != nil {
-		return DiskError("sync content", err)
+func (s *Store) moveInSynced(f *os.File, h *Hasher) error {
+	err := f.Sync()
+	if err == nil {
+		err = s.MoveIn(f.Name(), h.File().SHA256, h)
 	}
-	return s.MoveIn(f.Name(), sum)
+	if err != nil {
+		discard(f)
+		return DiskError("store content", err)
+	}
+	return f.Close()
 }
 
 func discard(f *os.File) {
@@ -187,75 +199,70 @@ func (s *Store) touch(sum string) error {
 }
 
 // copyHashed copies r to f and hashes it. It regularly checks ctx, the limit and the free disk space.
-func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit int64) (File, error) {
+func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit int64) (*Hasher, error) {
 	pooled := s.buffers.Get().(*[copyBuffer]byte)
 	defer s.buffers.Put(pooled)
 
-	sum, buf := sha256.New(), pooled[:]
+	h, buf := NewHasher(), pooled[:]
 	var size, checked int64
 	for {
 		if err := ctx.Err(); err != nil {
-			return File{}, err
+			return nil, err
 		}
 		n, err := r.Read(buf)
 		if size += int64(n); size > limit {
-			return File{}, fmt.Errorf("more than %d bytes: %w", limit, ErrTooLarge)
+			return nil, fmt.Errorf("more than %d bytes: %w", limit, ErrTooLarge)
 		}
 		if size-checked > spaceCheckEvery {
 			if err := s.space.checkHard(); err != nil {
-				return File{}, err
+				return nil, err
 			}
 			StartWriteback(f, checked, size-checked)
 			checked = size
 		}
 
-		sum.Write(buf[:n])
+		h.Add(buf[:n])
 		if _, werr := f.Write(buf[:n]); werr != nil {
-			return File{}, DiskError("write content", werr)
+			return nil, DiskError("write content", werr)
 		}
 		if errors.Is(err, io.EOF) {
-			return File{SHA256: hex.EncodeToString(sum.Sum(nil)), Size: size}, nil
+			return h, nil
 		}
 		if err != nil {
-			return File{}, fmt.Errorf("read the bytes to store: %w", err)
+			return nil, fmt.Errorf("read the bytes to store: %w", err)
 		}
 	}
 }
 
-// Folder returns the folder that has, or will have, the file with this SHA-256.
-func (s *Store) Folder(sum string) string { return filepath.Join(s.dir, "sha256", sum[:2]) }
-
-// MoveIn moves a file into the store. The caller has verified its SHA-256 and synced it, and must sync Folder(sum)
+// MoveIn moves a file into the store. The caller has verified its SHA-256 and synced it, and must call SyncFolders
 // afterwards. MoveIn replaces an older copy, so it also repairs a damaged one. It sets the file's time to now, because
-// unused files are removed by their age.
-func (s *Store) MoveIn(from, sum string) error {
+// unused files are removed by their age. h has hashed the file, or is nil.
+func (s *Store) MoveIn(from, sum string, h *Hasher) error {
 	s.removing.RLock()
 	defer s.removing.RUnlock()
 	now := s.clock()
 	if err := os.Chtimes(from, now, now); err != nil {
 		return fmt.Errorf("move a file into the store: %w", err)
 	}
-	if err := os.Rename(from, s.pathOf(sum)); err != nil {
+	if err := s.folder(sum).moveIn(from, sum); err != nil {
 		return fmt.Errorf("move a file into the store: %w", err)
 	}
 	// The file must be writable until now, because an agent may have to upload it again.
 	if err := os.Chmod(s.pathOf(sum), 0o400); err != nil {
 		return fmt.Errorf("move a file into the store: %w", err)
 	}
-	s.checks.setDamaged(sum, false)
-	s.markChecked(sum)
+	s.knownDamage.Delete(sum)
+	if h != nil {
+		s.saveChecksums(h)
+		s.markChecked(h.File())
+	}
 	return nil
 }
 
-// Open opens a stored file for reading. The caller closes it. It fails with ErrCorrupt if the file is damaged. To find
-// that out, it reads a small file each time, and a large one the first time. See also NewCheckingReader.
+// Open opens a stored file for reading. The caller closes it. If the file is damaged, Open or a read fails with
+// ErrCorrupt; no damaged byte is returned.
 func (s *Store) Open(sum string) (*Reader, error) {
 	file, err := s.Stat(sum)
-	if err == nil && file.Size <= SmallFile {
-		err = s.Verify(context.Background(), sum)
-	} else if err == nil {
-		err = s.checkOnce(sum)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -263,10 +270,15 @@ func (s *Store) Open(sum string) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	damaged := func() { s.markDamaged(sum) }
 	if file.Size <= SmallFile {
-		return NewReader(f, file.Size), nil
+		return ReadSmall(f, file, damaged)
 	}
-	return NewCheckingReader(f, file, func() { s.markDamaged(sum) }), nil
+	checksums, err := s.Checksums(file)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return NewBlockReader(f, file, checksums, damaged), nil
 }
 
 // open is Open without the check.
@@ -289,7 +301,7 @@ func (s *Store) Stat(sum string) (File, error) {
 	if !ids.ValidSHA256(sum) {
 		return File{}, fmt.Errorf("%q: %w", sum, ErrNotFound)
 	}
-	if damaged, _ := s.checks.state(sum); damaged {
+	if _, damaged := s.knownDamage.Load(sum); damaged {
 		return File{}, fmt.Errorf("%s: %w", sum, ErrCorrupt)
 	}
 	info, err := os.Stat(s.pathOf(sum))
@@ -326,11 +338,12 @@ func (s *Store) RemoveUnused(ctx context.Context, sum string, since time.Time) (
 		return false, nil
 	}
 
+	os.Remove(s.checksumsPath(sum)) // only large files have them
 	if err := os.Remove(s.pathOf(sum)); err != nil {
 		return false, fmt.Errorf("remove content: %w", err)
 	}
-	s.checks.forget(sum)
-	return true, atomicfile.SyncDir(s.Folder(sum))
+	s.knownDamage.Delete(sum)
+	return true, atomicfile.SyncDir(s.folder(sum).path)
 }
 
 // Walk calls fn for each stored file, with the time when it was last stored, in the order of the SHA-256. It stops at
@@ -355,34 +368,34 @@ func (s *Store) Walk(fn func(File, time.Time) error) error {
 }
 
 // compare reads a stored file. It fails with ErrCorrupt if the content has changed.
-func (s *Store) compare(ctx context.Context, sum string) error {
+func (s *Store) compare(ctx context.Context, sum string) (*Hasher, error) {
 	f, err := s.open(sum)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
 
 	pooled := s.buffers.Get().(*[copyBuffer]byte)
 	defer s.buffers.Put(pooled)
-	h, buf := sha256.New(), pooled[:]
+	h, buf := NewHasher(), pooled[:]
 	for {
 		if err := ctx.Err(); err != nil {
-			return err
+			return nil, err
 		}
 		n, err := f.Read(buf)
-		h.Write(buf[:n])
+		h.Add(buf[:n])
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
-			return readError(sum, err)
+			return nil, readError(sum, err)
 		}
 	}
 
-	if got := hex.EncodeToString(h.Sum(nil)); got != sum {
-		return fmt.Errorf("%s has the bytes of %s: %w", sum, got, ErrCorrupt)
+	if got := h.File().SHA256; got != sum {
+		return nil, fmt.Errorf("%s has the bytes of %s: %w", sum, got, ErrCorrupt)
 	}
-	return nil
+	return h, nil
 }
 
 // LowSpace reports whether the free disk space is below the soft and the hard limit.

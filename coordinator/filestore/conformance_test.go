@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -63,7 +64,10 @@ func damageIsNeverSent(w *world) {
 		w.settle(f)
 		w.damage(w.copies(f)...)
 		w.eventually("the damage is reported", func() bool {
-			status, _, err := w.download(0, f)
+			status, got, err := w.download(0, f)
+			if status == http.StatusOK && !bytes.HasPrefix(f.data, got) {
+				w.t.Fatal("damaged bytes were sent, and a resumed download would keep them")
+			}
 			if status == http.StatusOK && err == nil {
 				w.t.Fatalf("a damaged file of %d bytes looks complete", size)
 			}
@@ -91,7 +95,7 @@ func lossIsShown(w *world) {
 }
 
 func deletedFilesGo(w *world) {
-	deleted, shared := w.upload(2, random(100)), w.upload(2, random(100))
+	deleted, shared := w.upload(2, random(large)), w.upload(2, random(100))
 	kept := w.upload(1, shared.data)
 	w.stop(2)
 	for _, f := range []file{shared, deleted} {
@@ -103,4 +107,12 @@ func deletedFilesGo(w *world) {
 	w.start(2)
 	w.waitHolders(0, deleted)
 	w.wantReadable(2, kept)
+
+	left, _ := filepath.Glob(filepath.Join(w.nodes[2].Config.Dir, "content", "checksums", deleted.sum()))
+	if w.bucket != nil {
+		left, _ = filepath.Glob(filepath.Join(w.bucket.Folder, "*", "checksums", deleted.sum()))
+	}
+	if len(left) > 0 {
+		w.t.Errorf("left behind: %s", left)
+	}
 }

@@ -33,6 +33,8 @@ type Store interface {
 	Release(ctx context.Context, node string) error
 	// Run brings files to where they belong, until ctx ends.
 	Run(ctx context.Context)
+	// Problem returns what keeps this node from using the store, or "".
+	Problem() string
 	// String describes the settings that must be the same on all nodes.
 	String() string
 }
@@ -52,11 +54,10 @@ const (
 // Service is the Store as the other services use it.
 type Service struct {
 	Store
-	disk      *content.Store
-	records   Records
-	log       *slog.Logger
-	counter   counter
-	brokenOff content.Marks
+	disk    *content.Store
+	records Records
+	log     *slog.Logger
+	counter counter
 }
 
 // New returns a Service.

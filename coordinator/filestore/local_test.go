@@ -65,13 +65,17 @@ func TestRepair(t *testing.T) {
 		}
 
 		w.damage(w.pathOn(1, small), w.pathOn(1, big)) // found by reads
-		w.wantReadable(1, small)
-		_, _, _ = w.download(1, big)
-		resume := coordtest.Request{Method: "GET", Path: big.path, Header: map[string][]string{"Range": {"bytes=1000000-"}}}
-		if got := w.nodes[1].Do(resume); got.Status != 409 {
-			w.t.Errorf("resume a damaged download: %d", got.Status)
-		}
+		w.wantReadable(1, small, big)
+		w.waitHolders(3, small, big)
+
+		w.damage(w.pathOn(0, big), w.pathOn(1, big))
 		w.wantReadable(1, big)
+		w.wantReadable(0, big)
+		w.waitHolders(3, big)
+
+		w.must(os.Chmod(w.pathOn(2, big), 0o600)) // a wrong size is found by the count
+		w.must(os.Truncate(w.pathOn(2, big), 5))
+		w.nodes[0].Cluster()
 		w.waitHolders(3, small, big)
 
 		w.stop(2) // it is away, and the slow pass finds damage

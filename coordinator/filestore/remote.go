@@ -1,8 +1,6 @@
 package filestore
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"net"
@@ -14,32 +12,18 @@ import (
 // Download returns the bytes of a file from an offset to its end, and the size of the whole file.
 type Download func(offset int64) (body io.ReadCloser, size int64, err error)
 
-// OpenRemote opens a file that is not on this node's disk, with the checks of content.Store.Open. It needs no disk space.
+// OpenRemote opens a file that is not on this node's disk, and checks its SHA-256. It needs no disk space.
 func OpenRemote(sum string, download Download, damaged func()) (*content.Reader, error) {
 	body, size, err := download(0)
 	if err != nil {
 		return nil, err
 	}
-	source := &remote{download: download, body: body}
-	if size > content.SmallFile {
-		return content.NewCheckingReader(source, content.File{SHA256: sum, Size: size}, damaged), nil
+	source, file := &remote{download: download, body: body}, content.File{SHA256: sum, Size: size}
+	if size <= content.SmallFile {
+		return content.ReadSmall(source, file, damaged)
 	}
-
-	defer source.Close()
-	data := make([]byte, size)
-	if _, err := source.ReadAt(data, 0); err != nil {
-		return nil, err
-	}
-	if fmt.Sprintf("%x", sha256.Sum256(data)) != sum {
-		damaged()
-		return nil, fmt.Errorf("%s: %w", sum, content.ErrCorrupt)
-	}
-	return content.NewReader(inMemory{bytes.NewReader(data)}, size), nil
+	return content.NewCheckingReader(source, file, damaged), nil
 }
-
-type inMemory struct{ io.ReaderAt }
-
-func (inMemory) Close() error { return nil }
 
 // remote uses one download for reads that follow each other. It begins a new one after a jump, and if the old one
 // breaks: its node has died, or did not wait for a slow reader.

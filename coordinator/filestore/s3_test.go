@@ -18,6 +18,9 @@ func TestObjectStoreIsAway(t *testing.T) {
 		f := w.upload(0, random(17<<20)) // in two parts
 		w.settle(f)
 		w.bucket.Stop()
+		w.eventually("the status names the node", func() bool {
+			return strings.Contains(strings.Join(w.nodes[0].Cluster().Problems, "\n"), w.id(0)+" cannot use the object store")
+		})
 		w.stop(0)
 		w.start(0)
 		n := w.nodes[0]
@@ -33,6 +36,18 @@ func TestObjectStoreIsAway(t *testing.T) {
 		w.bucket.Start()
 		w.eventually("the file is back", func() bool { return n.Get(f.path).Status == http.StatusOK })
 		w.wantReadable(0, f, w.upload(0, random(10)))
+	})
+}
+
+func TestObjectIsLostAfterItsUpload(t *testing.T) {
+	withS3(t, 1, func(w *world) {
+		w.stop(0)
+		w.start(0, withoutPasses)
+		f := w.upload(0, random(10))
+		w.must(os.Remove(w.copies(f)[0]))
+		if w.upload(0, f.data); len(w.copies(f)) != 2 {
+			t.Error("the create was answered without an object")
+		}
 	})
 }
 

@@ -38,7 +38,6 @@ type Files interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
 	Open(sha256 string) (*content.Reader, error)
 	Stat(sha256 string) (content.File, error)
-	BrokeOff(sha256 string) bool
 	LowSpace() (soft, hard bool, err error)
 }
 

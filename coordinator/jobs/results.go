@@ -17,7 +17,6 @@ type File struct {
 	ContentType string
 	SHA256      string
 	Size        int64
-	NoResume    bool // an earlier download has sent damaged bytes
 }
 
 // Output returns the result with this id, nil if there is none. "result" is the main one, which comes first.
@@ -77,7 +76,5 @@ func (s *Service) openFile(j *Job, name, sha256 string, size int64, contentType 
 	if err != nil {
 		return nil, fmt.Errorf("open %s of job %s: %w", name, j.Id, err)
 	}
-	return &File{
-		Reader: f, Name: name, ContentType: contentType, SHA256: sha256, Size: size, NoResume: s.cfg.Files.BrokeOff(sha256),
-	}, nil
+	return &File{Reader: f, Name: name, ContentType: contentType, SHA256: sha256, Size: size}, nil
 }

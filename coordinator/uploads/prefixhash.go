@@ -2,13 +2,12 @@ package uploads
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"slices"
+
+	"consort/coordinator/content"
 )
 
 // maxSpans limits the memory for a file whose client writes separate pieces.
@@ -26,18 +25,18 @@ type span struct{ from, to int64 }
 //
 // It is not safe for concurrent use. The caller has one lock for each write to the file together with its call here.
 type prefixHash struct {
-	sum    hash.Hash
+	sum    *content.Hasher
 	hashed int64  // bytes hashed so far, all from the start
 	ahead  []span // written but not hashed; sorted, with gaps between them, each ending after hashed
 }
 
-func newPrefixHash() *prefixHash { return &prefixHash{sum: sha256.New()} }
+func newPrefixHash() *prefixHash { return &prefixHash{sum: content.NewHasher()} }
 
 // add is called after b was written at off, which is not before the end of the hashed bytes. It hashes b at once if
 // there is no gap.
 func (p *prefixHash) add(b []byte, off int64) error {
 	if off == p.hashed {
-		p.sum.Write(b)
+		p.sum.Add(b)
 		p.hashed += int64(len(b))
 		p.trim()
 		return nil
@@ -92,11 +91,11 @@ func (p *prefixHash) hashMore(file io.ReaderAt, buf []byte) (more bool, err erro
 	if n, err := file.ReadAt(buf[:todo], p.hashed); int64(n) < todo {
 		return false, fmt.Errorf("read back what was written: %w", err)
 	}
-	p.sum.Write(buf[:todo])
+	p.sum.Add(buf[:todo])
 	p.hashed += todo
 	p.trim()
 	return p.contiguous() > p.hashed, nil
 }
 
 // hex returns the SHA-256 of the hashed bytes.
-func (p *prefixHash) hex() string { return hex.EncodeToString(p.sum.Sum(nil)) }
+func (p *prefixHash) hex() string { return p.sum.File().SHA256 }

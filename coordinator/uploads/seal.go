@@ -232,7 +232,7 @@ func (a *attemptFolder) verifyFile(ctx context.Context, m ManifestFile) (*Proble
 func (us *Uploads) moveToStore(a *attemptFolder, manifest []ManifestFile) error {
 	var mu sync.Mutex
 	var problems []Problem
-	shards := make(map[string]bool)
+	var sums []string
 	err := parallel(manifest, func(m ManifestFile) error {
 		stored, err := us.moveFile(a, m)
 		if err != nil {
@@ -242,7 +242,7 @@ func (us *Uploads) moveToStore(a *attemptFolder, manifest []ManifestFile) error 
 		mu.Lock()
 		defer mu.Unlock()
 		if stored {
-			shards[us.store.Folder(m.SHA256)] = true
+			sums = append(sums, m.SHA256)
 		} else {
 			problems = append(problems, Problem{Path: m.Path, Kind: Missing, Want: m.SHA256})
 		}
@@ -252,7 +252,7 @@ func (us *Uploads) moveToStore(a *attemptFolder, manifest []ManifestFile) error 
 		return err
 	}
 
-	if err := parallel(slices.Collect(maps.Keys(shards)), atomicfile.SyncDir); err != nil {
+	if err := us.store.SyncFolders(sums); err != nil {
 		return err
 	}
 	if len(problems) > 0 {
@@ -265,7 +265,7 @@ func (us *Uploads) moveToStore(a *attemptFolder, manifest []ManifestFile) error 
 
 // moveFile moves one file and reports whether it is in the store now.
 func (us *Uploads) moveFile(a *attemptFolder, m ManifestFile) (bool, error) {
-	err := us.store.MoveIn(filepath.Join(a.dir, m.Path), m.SHA256)
+	err := us.store.MoveIn(filepath.Join(a.dir, m.Path), m.SHA256, a.hasher(m))
 	if errors.Is(err, fs.ErrNotExist) {
 		b, err := us.store.Stat(m.SHA256)
 		if errors.Is(err, content.ErrNotFound) || errors.Is(err, content.ErrCorrupt) {
@@ -278,6 +278,20 @@ func (us *Uploads) moveFile(a *attemptFolder, m ManifestFile) (bool, error) {
 	}
 	a.forgetMoved(m.Path)
 	return true, nil
+}
+
+// hasher returns what has hashed a sealed file, or nil after a restart.
+func (a *attemptFolder) hasher(m ManifestFile) *content.Hasher {
+	u := a.file(m.Path)
+	if u == nil {
+		return nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.prefix.hex() != m.SHA256 {
+		return nil
+	}
+	return u.prefix.sum
 }
 
 // parallel calls fn for all items, several at the same time, until one call fails.

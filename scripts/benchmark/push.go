@@ -79,9 +79,9 @@ func compareUploads(ctx context.Context, b *bench, s *server, o outputs) error {
 	}
 
 	took, other, cp := times(ours).quantile(0.5), times(theirs).quantile(0.5), times(copies).quantile(0.5)
-	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside sftp + sha256sum", o.show(took), o.show(other),
+	b.table.addWithCeiling("push, seal, commit: "+o.name+"; against sftp + sha256sum", o.show(took), o.show(other),
 		other.Seconds()/took.Seconds(), o.target)
-	b.table.addWithCeiling("push, seal, commit: "+o.name+"; beside cp + fsync", o.show(took), o.show(cp),
+	b.table.addWithCeiling("push, seal, commit: "+o.name+"; against cp + fsync", o.show(took), o.show(cp),
 		cp.Seconds()/took.Seconds(), 0)
 	return nil
 }

@@ -20,11 +20,6 @@ import (
 // writeTimeout is how long a client can stop reading before its connection is closed.
 const writeTimeout = 60 * time.Second
 
-var errNoResume = &httperror.Error{
-	Status: http.StatusConflict, Code: "damaged",
-	Message: "a download of this file has sent damaged bytes; delete the part that you have, and get the whole file",
-}
-
 // SendFile sends a stored file and closes it. It supports Range, If-Range and If-None-Match (RFC 9110).
 func SendFile(c *fiber.Ctx, f *jobs.File) error {
 	contentType := request.MediaType(f.ContentType)
@@ -45,9 +40,6 @@ func SendFile(c *fiber.Ctx, f *jobs.File) error {
 	from, length, status := int64(0), f.Size, http.StatusOK
 	if condition := c.Get(fiber.HeaderIfRange); condition == "" || condition == etag {
 		from, length, status = parseRange(c.Get(fiber.HeaderRange), f.Size)
-	}
-	if from > 0 && f.NoResume {
-		return errors.Join(errNoResume, f.Close())
 	}
 	switch status {
 	case http.StatusRequestedRangeNotSatisfiable:

@@ -2,20 +2,13 @@ package local
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"consort/coordinator/content"
 	"consort/coordinator/replica"
 	"consort/shared/failpoint"
 )
-
-// syncWorkers is how many fetched files are synced while the next ones arrive.
-const syncWorkers = 32
 
 // failures has the reasons why files are not on this node's disk, by SHA-256.
 type failures map[string]error
@@ -120,34 +113,28 @@ func (s *Store) fetchFrom(ctx context.Context, m replica.Member, lacking failure
 	defer d.Close()
 	defer context.AfterFunc(ctx, func() { d.Close() })()
 
-	var mu sync.Mutex
-	var syncs errgroup.Group
-	syncs.SetLimit(syncWorkers)
-	for _, sum := range sums {
-		finish, err := s.receive(ctx, d, sum)
-		if content.IsUnreadable(err) {
-			continue
-		}
-		if err != nil {
-			return errors.Join(err, syncs.Wait())
-		}
-		syncs.Go(func() error {
-			if err := finish(); err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			delete(lacking, sum)
-			return nil
-		})
+	copies, broken := s.receive(ctx, d, sums)
+	if err := s.cfg.Disk.StoreCopies(slices.Collect(maps.Values(copies))); err != nil {
+		return err
 	}
-	return syncs.Wait()
+	maps.DeleteFunc(lacking, func(sum string, _ error) bool { return copies[sum] != nil })
+	return broken
 }
 
-func (s *Store) receive(ctx context.Context, d *download, sum string) (finish func() error, err error) {
-	size, err := d.next()
-	if err != nil {
-		return nil, err
+// receive returns the intact files of a download by their SHA-256, also if it breaks off.
+func (s *Store) receive(ctx context.Context, d *download, sums []string) (map[string]*content.Copy, error) {
+	copies := map[string]*content.Copy{}
+	for _, sum := range sums {
+		var c *content.Copy
+		size, err := d.next()
+		if err == nil {
+			c, err = s.cfg.Disk.ReceiveCopy(ctx, d, content.File{SHA256: sum, Size: size})
+		}
+		if err == nil {
+			copies[sum] = c
+		} else if !content.IsUnreadable(err) {
+			return copies, err
+		}
 	}
-	return s.cfg.Disk.ReceiveCopy(ctx, d, content.File{SHA256: sum, Size: size})
+	return copies, nil
 }

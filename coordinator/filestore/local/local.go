@@ -66,6 +66,9 @@ func New(cfg Config) *Store {
 
 func (s *Store) String() string { return fmt.Sprintf("local, copies = %d", s.cfg.Copies) }
 
+// Problem is empty: the status of the cluster has full disks and absent nodes already.
+func (s *Store) Problem() string { return "" }
+
 func sumsOf(files []content.File) []string {
 	sums := make([]string, len(files))
 	for i, f := range files {

@@ -39,10 +39,13 @@ type wish struct {
 	Offset int64
 }
 
-func (s *Store) handleSizes(_ context.Context, _ string, sums []string) ([]int64, error) {
+func (s *Store) handleSizes(ctx context.Context, _ string, sums []string) ([]int64, error) {
 	sizes := make([]int64, len(sums))
 	for i, sum := range sums {
 		file, err := s.cfg.Disk.Stat(sum)
+		if record, used := s.cfg.Records.Used(sum); err == nil && used && record.Size != file.Size {
+			err = s.cfg.Disk.Verify(ctx, sum)
+		}
 		sizes[i] = file.Size
 		if content.IsUnreadable(err) {
 			sizes[i] = absent

@@ -16,13 +16,11 @@ var errAway = fmt.Errorf("%w: it is on a coordinator that does not answer", cont
 
 // Open opens the file on this node's disk, or else that of another node.
 func (s *Store) Open(sum string) (*content.Reader, error) {
-	f, err := s.cfg.Disk.Open(sum)
-	if err == nil {
-		return f, nil
-	}
-	s.cfg.Hints.Add(sum)
-	download := func(offset int64) (io.ReadCloser, int64, error) { return s.downloadFromAny(sum, offset, err) }
-	return filestore.OpenRemote(sum, download, func() {}) // the sending node finds its damage itself
+	return filestore.OpenOnDiskOr(s.cfg.Disk, sum, func(notHere error) (*content.Reader, error) {
+		s.cfg.Hints.Add(sum)
+		download := func(offset int64) (io.ReadCloser, int64, error) { return s.downloadFromAny(sum, offset, notHere) }
+		return filestore.OpenRemote(sum, download, func() {}) // the sending node checks each block
+	})
 }
 
 // downloadFromAny fails with missing if all other nodes answer that they do not have a file.

@@ -26,8 +26,11 @@ func (s *Store) Run(ctx context.Context) {
 	var later filestore.Hints
 	loops.Go(func() { s.runPasses(ctx, &later) })
 
-	for retry.Sleep(ctx, hintsEvery) == nil {
+	for {
 		sums, all := s.cfg.Hints.Take()
+		if retry.Sleep(ctx, hintsEvery) != nil { // the commit that brings new files gets the disks first
+			return
+		}
 		if all {
 			later.AddAll()
 		}

@@ -32,6 +32,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 	s.cfg.Hints.AddAll()
 	repeat("fetch the files of definitions", 2*time.Second, s.fetchDefinitions)
+	repeat("check the bucket", s.diskTime()/5, s.checkOwner)
 	repeat("move files to the object store", s.diskTime()/5, s.emptyDisk)
 	var unused map[string]string
 	repeat("remove unused objects", s.cfg.Grace, func(ctx context.Context) (err error) {
@@ -68,12 +69,6 @@ func (s *Store) fetchIfDefinition(ctx context.Context, sum string) {
 // emptyDisk removes used files from the disk when they are in the bucket. It uploads those that are not: they come from
 // a backup or from the local store, or the leader has removed the object just when it was used again.
 func (s *Store) emptyDisk(ctx context.Context) error {
-	s.uploaded.Range(func(sum, at any) bool {
-		if time.Since(at.(time.Time)) > s.diskTime() {
-			s.uploaded.CompareAndDelete(sum, at)
-		}
-		return true
-	})
 	storedBefore := s.cfg.WallClock().Add(-s.diskTime())
 	var failure error
 	err := s.cfg.Disk.Walk(func(f content.File, stored time.Time) error {
@@ -141,6 +136,11 @@ func (s *Store) remove(ctx context.Context, sum, unchanged string) error {
 	object, err := s.client.StatObject(ctx, s.cfg.Bucket.Name, s.key(sum), minio.StatObjectOptions{})
 	if err != nil || version(object) != unchanged {
 		return err
+	}
+	if object.Size > content.SmallFile {
+		if err := s.client.RemoveObject(ctx, s.cfg.Bucket.Name, s.checksumsKey(sum), minio.RemoveObjectOptions{}); err != nil {
+			return err
+		}
 	}
 	return s.client.RemoveObject(ctx, s.cfg.Bucket.Name, s.key(sum), minio.RemoveObjectOptions{})
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path"
@@ -21,20 +22,46 @@ var errAway = fmt.Errorf("%w: the object store does not answer", content.ErrAway
 
 // Open opens the file on this node's disk, or else the object.
 func (s *Store) Open(sum string) (*content.Reader, error) {
-	if f, err := s.cfg.Disk.Open(sum); err == nil {
-		return f, nil
-	}
+	return filestore.OpenOnDiskOr(s.cfg.Disk, sum, func(error) (*content.Reader, error) { return s.openObject(sum) })
+}
+
+func (s *Store) openObject(sum string) (*content.Reader, error) {
 	var read string // version
 	download := func(offset int64) (io.ReadCloser, int64, error) {
 		body, object, err := s.download(sum, offset)
 		read = version(object)
 		return body, offset + object.Size, err
 	}
-	return filestore.OpenRemote(sum, download, func() {
+	damaged := func() {
 		s.cfg.Logger.Error("an object is damaged; restore it from a backup, or upload it again", "object", s.key(sum))
 		s.damaged.Store(sum, read)
-		s.uploaded.Delete(sum)
-	})
+	}
+	f, err := filestore.OpenRemote(sum, download, damaged)
+	if err != nil || f.Size() <= content.SmallFile {
+		return f, err
+	}
+
+	file := content.File{SHA256: sum, Size: f.Size()}
+	checksums, err := s.readAll(context.Background(), s.checksumsKey(sum), content.ChecksumsSize(file))
+	if err != nil && !isMissing(err) {
+		return nil, errors.Join(errAway, f.Close())
+	}
+	if !content.Checksums(checksums).BelongTo(file) { // the SHA-256 is still checked
+		return f, nil
+	}
+	return content.NewBlockReader(f, file, checksums, damaged), nil
+}
+
+// readAll returns the first bytes of a small object.
+func (s *Store) readAll(ctx context.Context, key string, limit int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+time.Duration(limit/slowestRate)*time.Second)
+	defer cancel()
+	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.cfg.Bucket.Name, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(io.LimitReader(body, limit))
 }
 
 func (s *Store) download(sum string, offset int64) (io.ReadCloser, minio.ObjectInfo, error) {

@@ -3,13 +3,13 @@
 //
 //	<cluster id>/owner                      see checkOwner
 //	<cluster id>/sha256/ab/<64 hex digits>  stored files
+//	<cluster id>/checksums/<64 hex digits>  content.Checksums of the large ones
 package s3
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -54,7 +54,7 @@ type Store struct {
 	silentSince atomic.Pointer[time.Time] // when a request last ran out of time
 	uploads     singleflight.Group        // by SHA-256
 	largeSlots  *semaphore.Weighted       // for uploads that need a large buffer
-	uploaded    sync.Map                  // time.Time by SHA-256: when this node has uploaded the file
+	uploaded    content.Marks             // by this node, within diskTime
 	damaged     sync.Map                  // version by SHA-256, of objects that were found damaged
 }
 
@@ -82,15 +82,11 @@ func (s *Store) checkOwner(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	key := s.cfg.Cluster + "/owner"
-	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.cfg.Bucket.Name, key, minio.GetObjectOptions{})
+	owner, err := s.readAll(ctx, key, 1<<10)
 	if isMissing(err) {
 		err = s.put(ctx, key, strings.NewReader(s.cfg.Owner), int64(len(s.cfg.Owner)))
-	} else if err == nil {
-		defer body.Close()
-		var owner []byte
-		if owner, err = io.ReadAll(io.LimitReader(body, 1<<10)); err == nil && string(owner) != s.cfg.Owner {
-			err = fmt.Errorf("%w; if those nodes are off for ever, delete the object %s", errForeign, key)
-		}
+	} else if err == nil && string(owner) != s.cfg.Owner {
+		err = fmt.Errorf("%w; if those nodes are off for ever, delete the object %s", errForeign, key)
 	}
 	s.owned.Store(err == nil)
 	return err
@@ -98,11 +94,20 @@ func (s *Store) checkOwner(ctx context.Context) error {
 
 func (s *Store) String() string { return "s3, bucket " + s.cfg.Bucket.Name }
 
+// Problem reports that the last check of the bucket has failed.
+func (s *Store) Problem() string {
+	if s.owned.Load() {
+		return ""
+	}
+	return "cannot use the object store; its log has the reason"
+}
+
 // Release has nothing to do: no safe file depends on a node.
 func (s *Store) Release(context.Context, string) error { return nil }
 
-func (s *Store) prefix() string        { return s.cfg.Cluster + "/sha256/" }
-func (s *Store) key(sum string) string { return s.prefix() + sum[:2] + "/" + sum }
+func (s *Store) prefix() string                 { return s.cfg.Cluster + "/sha256/" }
+func (s *Store) key(sum string) string          { return s.prefix() + sum[:2] + "/" + sum }
+func (s *Store) checksumsKey(sum string) string { return s.cfg.Cluster + "/checksums/" + sum }
 
 func isMissing(err error) bool { return minio.ToErrorResponse(err).Code == minio.NoSuchKey }
 

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -14,7 +15,7 @@ import (
 
 const (
 	parallelUploads = 16
-	slowestUpload   = 100 << 10 // bytes per second
+	slowestRate     = 100 << 10 // bytes per second
 )
 
 // MakeSafe uploads the files that are on this node's disk, and looks for the objects of the others.
@@ -34,7 +35,7 @@ func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
 
 // makeSafe also uploads a file whose object exists. That repairs it, and protects it from removeUnused.
 func (s *Store) makeSafe(ctx context.Context, sum string) error {
-	if at, ok := s.uploaded.Load(sum); ok && time.Since(at.(time.Time)) < s.diskTime() {
+	if s.uploaded.Has(sum) {
 		if _, err := s.statObject(sum); err == nil {
 			return nil
 		}
@@ -58,21 +59,32 @@ func (s *Store) upload(ctx context.Context, sum string) error {
 			err = s.checkOwner(ctx)
 		}
 		if err == nil {
-			err = s.put(ctx, s.key(sum), f, f.Size())
+			err = s.putFile(ctx, sum, f)
 		}
 		if err != nil {
 			s.cfg.Logger.Warn("write to the object store", "object", s.key(sum), "error", err)
 			return nil, fmt.Errorf("%w: the object store does not take it", content.ErrNotSafe)
 		}
-		s.uploaded.Store(sum, time.Now())
+		s.uploaded.Add(sum, s.diskTime())
 		s.damaged.Delete(sum)
 		return nil, nil
 	})
 	return err
 }
 
+func (s *Store) putFile(ctx context.Context, sum string, f *content.Reader) error {
+	if err := s.put(ctx, s.key(sum), f, f.Size()); err != nil || f.Size() <= content.SmallFile {
+		return err
+	}
+	checksums, err := s.cfg.Disk.Checksums(content.File{SHA256: sum, Size: f.Size()})
+	if err != nil {
+		return err
+	}
+	return s.put(ctx, s.checksumsKey(sum), bytes.NewReader(checksums), int64(len(checksums)))
+}
+
 // put lets the server check each part by its MD5, which all servers support. r is read once and in order, so that a
-// content.Reader can check the SHA-256.
+// content.Reader loads each block once.
 func (s *Store) put(ctx context.Context, key string, r io.Reader, size int64) error {
 	if size > content.SmallFile {
 		if err := s.largeSlots.Acquire(ctx, 1); err != nil {
@@ -80,7 +92,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader, size int64) er
 		}
 		defer s.largeSlots.Release(1)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout+time.Duration(size/slowestUpload)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout+time.Duration(size/slowestRate)*time.Second)
 	defer cancel()
 	_, err := s.client.PutObject(ctx, s.cfg.Bucket.Name, key, struct{ io.Reader }{r}, size,
 		minio.PutObjectOptions{SendContentMd5: true, DisableContentSha256: true})
