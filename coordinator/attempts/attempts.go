@@ -14,6 +14,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -98,6 +99,8 @@ type Service struct {
 
 	mu          sync.Mutex
 	unconfirmed map[siteapi.AttemptRef]*unconfirmed // leases that this leader granted
+
+	uploadsChecked atomic.Pointer[time.Time] // when UploadLease last knew that the state was current
 }
 
 // New returns a Service.
@@ -137,9 +140,16 @@ type Attempt struct {
 // openAttempt reads an attempt and its job. It fails with command.ErrStale if the attempt is not the job's current
 // one, has ended, or belongs to another site. That is one error, so that a site learns nothing about others' jobs.
 func (s *Service) openAttempt(ctx context.Context, a Attempt) (*state.Job, *state.Attempt, error) {
+	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+		return nil, nil, err
+	}
+	return s.openAttemptLocal(a)
+}
+
+func (s *Service) openAttemptLocal(a Attempt) (*state.Job, *state.Attempt, error) {
 	var job *state.Job
 	var attempt *state.Attempt
-	err := s.read(ctx, func(v *state.View) (err error) {
+	err := s.viewLocal(func(v *state.View) (err error) {
 		if job, err = v.Job(a.Job); err != nil {
 			return err
 		}
@@ -188,8 +198,17 @@ func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (s
 }
 
 // UploadLease returns what a site may push for an attempt. It makes Service the Leases of the SFTP server.
+//
+// That asks for each file, so a yes may come from a state that is a second old. Files of an attempt that has ended
+// meanwhile do no harm, because its commit is refused.
 func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint64) (uploads.Lease, error) {
-	j, _, err := s.openAttempt(ctx, Attempt{site, job, epoch})
+	j, _, err := s.openAttemptLocal(Attempt{site, job, epoch})
+	if at := s.uploadsChecked.Load(); err != nil || at == nil || time.Since(*at) > time.Second {
+		begun := time.Now()
+		if j, _, err = s.openAttempt(ctx, Attempt{site, job, epoch}); err == nil {
+			s.uploadsChecked.Store(&begun)
+		}
+	}
 	if errors.Is(err, command.ErrStale) || err == nil && (j.Deleted || uws.Phase(j.Phase) == uws.Archived) {
 		return uploads.Lease{}, uploads.ErrNoLease
 	}
