@@ -90,3 +90,22 @@ need() {
 		>"$STATE/log/apt.out" 2>&1 8>&- 9>&- || die "apt-get install ${missing[*]}"
 	exec 8>&-
 }
+
+# Some batch systems refuse the jobs of root. Their tests use this ordinary account.
+ACCOUNT=consorttest
+
+# need_account: creates $ACCOUNT. Other scripts may do that at the same time.
+need_account() {
+	[ "$(id -u)" = 0 ] || die "only root can start this batch system"
+	wait_for 30 make_account || die "cannot create the account $ACCOUNT"
+}
+make_account() { id $ACCOUNT || /usr/sbin/useradd --create-home --user-group --shell /bin/sh $ACCOUNT; }
+
+# as_account COMMAND...: runs a command as $ACCOUNT
+as_account() { (cd / && setpriv --reuid=$ACCOUNT --regid=$ACCOUNT --init-groups "$@"); }
+
+# need_own_network: for daemons that listen on all addresses
+need_own_network() {
+	[ "$(readlink /proc/self/ns/net)" != "$(readlink /proc/1/ns/net)" ] ||
+		die "these daemons listen on all addresses, so they need a network namespace; see scripts/sites/README.md"
+}
