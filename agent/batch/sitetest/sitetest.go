@@ -29,7 +29,7 @@ type System struct {
 // The batch systems.
 var (
 	Slurm      = System{Name: "slurm", Program: "slurmctld", Controller: "slurmctld"}
-	HTCondor   = System{Name: "htcondor", Program: "/opt/htcondor/bin/condor_q", Controller: "schedd", NeedsRoot: true}
+	HTCondor   = System{Name: "htcondor", Program: "/opt/htcondor/usr/bin/condor_q", Controller: "schedd", NeedsRoot: true}
 	GridEngine = System{
 		Name: "gridengine", Program: "sge_qmaster", Controller: "qmaster", NeedsRoot: true, OwnNetwork: true,
 	}
