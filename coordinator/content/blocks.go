@@ -44,16 +44,16 @@ type Hasher struct {
 // NewHasher returns the Hasher of an empty file.
 func NewHasher() *Hasher { return &Hasher{sha256: sha256.New()} }
 
-// Add adds the next bytes of the file.
-func (h *Hasher) Add(p []byte) {
-	h.sha256.Write(p)
-	for len(p) > 0 {
+// Write adds the next bytes of the file. It does not fail.
+func (h *Hasher) Write(data []byte) (int, error) {
+	for p := data; len(p) > 0; {
 		n := min(len(p), int(blockSize-h.size%blockSize))
 		h.rest, h.size, p = crc32.Update(h.rest, castagnoli, p[:n]), h.size+int64(n), p[n:]
 		if h.size%blockSize == 0 {
 			h.blocks, h.rest = binary.BigEndian.AppendUint32(h.blocks, h.rest), 0
 		}
 	}
+	return h.sha256.Write(data)
 }
 
 // File identifies the bytes so far.

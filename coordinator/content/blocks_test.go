@@ -37,6 +37,21 @@ func TestLostChecksums(t *testing.T) {
 	want(t, err, content.ErrCorrupt)
 }
 
+func TestReaderFromBeforeTheRepair(t *testing.T) {
+	dir, text := t.TempDir(), strings.Repeat("spectrum", content.SmallFile/4)
+	s := openStore(t, dir, content.SpaceLimits{})
+	sum := put(t, s, text)
+	damage(t, dir, sum)
+	old, err := s.Open(sum)
+	check(t, err)
+	defer old.Close()
+	put(t, s, text)
+	_, err = io.ReadAll(old)
+	want(t, err, content.ErrCorrupt)
+	_, err = s.Stat(sum)
+	check(t, err)
+}
+
 // FuzzBlockReader reads from an offset to the end of a file with one wrong bit.
 func FuzzBlockReader(f *testing.F) {
 	const block = 256 << 10
@@ -47,8 +62,8 @@ func FuzzBlockReader(f *testing.F) {
 		size := last%(4*block) + 1
 		from, wrong = from%size, wrong%size
 		data, h := bytes.Repeat([]byte("seven b"), int(size/7+1))[:size], content.NewHasher()
-		h.Add(data[:from])
-		h.Add(data[from:])
+		h.Write(data[:from])
+		h.Write(data[from:])
 		onDisk, found := bytes.Clone(data), false
 		onDisk[wrong] ^= 1
 		source := &content.Reader{SectionReader: io.NewSectionReader(bytes.NewReader(onDisk), 0, int64(size))}

@@ -24,10 +24,12 @@ func (s *Store) Verify(ctx context.Context, sum string) error {
 }
 
 func (s *Store) verify(ctx context.Context, sum string) (Checksums, error) {
-	h, err := s.compare(ctx, sum)
-	if errors.Is(err, ErrCorrupt) {
-		s.markDamaged(sum)
+	f, err := s.open(sum)
+	if err != nil {
+		return nil, err
 	}
+	defer f.Close()
+	h, err := s.compare(ctx, sum, f)
 	if err != nil {
 		return nil, err
 	}
@@ -59,11 +61,21 @@ func (s *Store) saveChecksums(h *Hasher) {
 	sum, checksums := h.File().SHA256, h.Checksums()
 	saved, _ := os.ReadFile(s.checksumsPath(sum))
 	if _, err := os.Stat(s.pathOf(sum)); err == nil && !bytes.Equal(saved, checksums) {
-		_ = os.WriteFile(s.checksumsPath(sum), checksums, 0o600)
+		err := errors.Join(os.MkdirAll(s.checksumsPath(""), 0o700), os.WriteFile(s.checksumsPath(sum), checksums, 0o600))
+		if err != nil {
+			s.log.Warn("save the checksums of a file", "error", err)
+		}
 	}
 }
 
-func (s *Store) markDamaged(sum string) {
+// markDamaged remembers that an open file is damaged, unless it was replaced meanwhile.
+func (s *Store) markDamaged(sum string, f *os.File) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	read, _ := f.Stat()
+	if current, _ := os.Stat(s.pathOf(sum)); !os.SameFile(read, current) {
+		return
+	}
 	s.log.Error("a stored file is damaged; if there is no other copy, restore it from a backup, or upload it again",
 		"file", s.pathOf(sum))
 	s.knownDamage.Store(sum, true)
@@ -79,8 +91,8 @@ func (s *Store) RunChecks(ctx context.Context) error {
 		err := s.Walk(func(b File, _ time.Time) error {
 			begun := time.Now()
 			err := s.Verify(ctx, b.SHA256)
-			if err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrNotFound) {
-				return err
+			if err != nil && !IsUnreadable(err) && ctx.Err() == nil {
+				s.log.Error("a stored file cannot be checked", "error", err)
 			}
 			return retry.Sleep(ctx, restFactor*time.Since(begun))
 		})

@@ -25,7 +25,7 @@ func damage(t *testing.T, dir, sum string) {
 
 func put(t *testing.T, s *content.Store, text string) string {
 	t.Helper()
-	b, err := s.Put(t.Context(), strings.NewReader(text), 1<<20)
+	b, err := s.Put(t.Context(), strings.NewReader(text), 1<<30)
 	check(t, err)
 	return b.SHA256
 }
@@ -61,6 +61,8 @@ func TestBackgroundCheck(t *testing.T) {
 		s := openStore(t, dir, content.SpaceLimits{})
 		first, second := put(t, s, "first"), put(t, s, "second")
 		damage(t, dir, first)
+		loop := filepath.Join(dir, "sha256", "00", strings.Repeat("0", 64)) // it cannot be opened
+		check(t, os.Symlink(loop, loop))
 		go func() { _ = s.RunChecks(t.Context()) }()
 		time.Sleep(time.Hour)
 		_, err := s.Stat(first)

@@ -45,6 +45,7 @@ var (
 )
 
 const (
+	tinyFile        = 32 << 10  // bytes that may stay in memory while a client reads slowly
 	copyBuffer      = 256 << 10 // bytes that are copied between two checks of the context
 	spaceCheckEvery = 16 << 20  // bytes that are written between two checks of the free disk space
 )
@@ -104,7 +105,7 @@ func Open(cfg Config) (*Store, error) {
 	if err := os.RemoveAll(s.tmpDir()); err != nil {
 		return nil, fmt.Errorf("empty the store's tmp: %w", err)
 	}
-	for _, d := range []string{s.dir, s.tmpDir(), s.checksumsPath(""), filepath.Join(s.dir, "sha256")} {
+	for _, d := range []string{s.dir, s.tmpDir(), filepath.Join(s.dir, "sha256")} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return nil, fmt.Errorf("make the store: %w", err)
 		}
@@ -221,7 +222,7 @@ func (s *Store) copyHashed(ctx context.Context, f *os.File, r io.Reader, limit i
 			checked = size
 		}
 
-		h.Add(buf[:n])
+		h.Write(buf[:n])
 		if _, werr := f.Write(buf[:n]); werr != nil {
 			return nil, DiskError("write content", werr)
 		}
@@ -270,9 +271,15 @@ func (s *Store) Open(sum string) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	damaged := func() { s.markDamaged(sum) }
-	if file.Size <= SmallFile {
+	damaged := func() { s.markDamaged(sum, f) }
+	if file.Size <= tinyFile {
 		return ReadSmall(f, file, damaged)
+	}
+	if file.Size <= SmallFile {
+		if _, err := s.compare(context.Background(), sum, f); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+		return NewReader(f, file.Size), nil
 	}
 	checksums, err := s.Checksums(file)
 	if err != nil {
@@ -367,13 +374,13 @@ func (s *Store) Walk(fn func(File, time.Time) error) error {
 	return nil
 }
 
-// compare reads a stored file. It fails with ErrCorrupt if the content has changed.
-func (s *Store) compare(ctx context.Context, sum string) (*Hasher, error) {
-	f, err := s.open(sum)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
+// compare reads an open file. It fails with ErrCorrupt if the content has changed, and remembers that.
+func (s *Store) compare(ctx context.Context, sum string, f *os.File) (_ *Hasher, err error) {
+	defer func() {
+		if errors.Is(err, ErrCorrupt) {
+			s.markDamaged(sum, f)
+		}
+	}()
 
 	pooled := s.buffers.Get().(*[copyBuffer]byte)
 	defer s.buffers.Put(pooled)
@@ -383,7 +390,7 @@ func (s *Store) compare(ctx context.Context, sum string) (*Hasher, error) {
 			return nil, err
 		}
 		n, err := f.Read(buf)
-		h.Add(buf[:n])
+		h.Write(buf[:n])
 		if errors.Is(err, io.EOF) {
 			break
 		}

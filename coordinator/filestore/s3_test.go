@@ -39,6 +39,23 @@ func TestObjectStoreIsAway(t *testing.T) {
 	})
 }
 
+func TestChecksumsDoNotFit(t *testing.T) {
+	withS3(t, 1, func(w *world) {
+		intact, damaged, longer := w.upload(0, random(large)), w.upload(0, random(large)), w.upload(0, random(large))
+		w.settle(intact, damaged, longer)
+		checksums := filepath.Join(w.bucket.Folder, w.nodes[0].Cluster().ID, "checksums")
+		w.damage(filepath.Join(checksums, intact.sum()), w.copies(damaged)[0])
+		w.must(os.Remove(filepath.Join(checksums, damaged.sum())))
+		w.must(os.WriteFile(w.copies(longer)[0], random(2*large), 0o600))
+		w.wantReadable(0, intact)
+		for _, f := range []file{damaged, longer} {
+			if status, got, _ := w.download(0, f); status != http.StatusInternalServerError {
+				t.Errorf("status %d with %d bytes", status, len(got))
+			}
+		}
+	})
+}
+
 func TestObjectIsLostAfterItsUpload(t *testing.T) {
 	withS3(t, 1, func(w *world) {
 		w.stop(0)

@@ -36,7 +36,7 @@ func newPrefixHash() *prefixHash { return &prefixHash{sum: content.NewHasher()} 
 // there is no gap.
 func (p *prefixHash) add(b []byte, off int64) error {
 	if off == p.hashed {
-		p.sum.Add(b)
+		p.sum.Write(b)
 		p.hashed += int64(len(b))
 		p.trim()
 		return nil
@@ -91,7 +91,7 @@ func (p *prefixHash) hashMore(file io.ReaderAt, buf []byte) (more bool, err erro
 	if n, err := file.ReadAt(buf[:todo], p.hashed); int64(n) < todo {
 		return false, fmt.Errorf("read back what was written: %w", err)
 	}
-	p.sum.Add(buf[:todo])
+	p.sum.Write(buf[:todo])
 	p.hashed += todo
 	p.trim()
 	return p.contiguous() > p.hashed, nil

@@ -47,14 +47,12 @@ func (s *Store) handleSizes(ctx context.Context, _ string, sums []string) ([]int
 			err = s.cfg.Disk.Verify(ctx, sum)
 		}
 		sizes[i] = file.Size
-		if content.IsUnreadable(err) {
+		if err != nil {
 			sizes[i] = absent
 			s.cfg.Hints.Add(sum)
-		} else if err != nil {
-			return nil, err
 		}
 	}
-	return sizes, nil
+	return sizes, ctx.Err()
 }
 
 // askSizes returns nil if the node does not answer.

@@ -42,14 +42,33 @@ func (s *Store) openObject(sum string) (*content.Reader, error) {
 	}
 
 	file := content.File{SHA256: sum, Size: f.Size()}
-	checksums, err := s.readAll(context.Background(), s.checksumsKey(sum), content.ChecksumsSize(file))
-	if err != nil && !isMissing(err) {
-		return nil, errors.Join(errAway, f.Close())
-	}
-	if !content.Checksums(checksums).BelongTo(file) { // the SHA-256 is still checked
-		return f, nil
+	checksums, err := s.checksums(file, f)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return content.NewBlockReader(f, file, checksums, damaged), nil
+}
+
+// checksums returns those of a large object. If they are missing or do not fit, it reads all of r, which checks the
+// SHA-256, and stores new ones.
+func (s *Store) checksums(file content.File, r io.Reader) (content.Checksums, error) {
+	ctx, key := context.Background(), s.checksumsKey(file.SHA256)
+	saved, err := s.readAll(ctx, key, content.ChecksumsSize(file))
+	if err != nil && !isMissing(err) {
+		return nil, errAway
+	}
+	if content.Checksums(saved).BelongTo(file) {
+		return saved, nil
+	}
+	made, err, _ := s.uploads.Do(fmt.Sprint(file), func() (any, error) {
+		h := content.NewHasher()
+		_, err := io.Copy(h, r)
+		if err == nil {
+			_ = s.putChecksums(ctx, file.SHA256, h.Checksums()) // the next read tries again
+		}
+		return h.Checksums(), err
+	})
+	return made.(content.Checksums), err
 }
 
 // readAll returns the first bytes of a small object.

@@ -80,6 +80,10 @@ func (s *Store) putFile(ctx context.Context, sum string, f *content.Reader) erro
 	if err != nil {
 		return err
 	}
+	return s.putChecksums(ctx, sum, checksums)
+}
+
+func (s *Store) putChecksums(ctx context.Context, sum string, checksums content.Checksums) error {
 	return s.put(ctx, s.checksumsKey(sum), bytes.NewReader(checksums), int64(len(checksums)))
 }
 
