@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -71,6 +72,7 @@ type Service struct {
 	transfer func(context.Context, transfer) (string, error)
 	upgrade  func(context.Context, change) (userapi.Upgrade, error)
 	compare  func(context.Context, none) (userapi.Comparison, error)
+	cutOff   atomic.Bool // isCutOff has been true for a while
 }
 
 type none struct{}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,9 +27,10 @@ type report struct {
 	Applied      uint64
 	Free         uint64
 	Clock        time.Time
-	Store        string // settings of its file store
-	StoreProblem string // why it cannot use that store
-	Unfit        string // why it should not lead, or ""
+	Store        string   // settings of its file store
+	StoreProblem string   // why it cannot use that store
+	Unfit        string   // why it should not lead, or ""
+	Unreached    []string // nodes that did not answer its last question
 }
 
 // contact is the last report of a node.
@@ -94,10 +96,31 @@ func (s *Service) ownReport() report {
 		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
 		StoreProblem: s.cfg.Files.Problem(),
 	}
+	for _, n := range s.contacts.of(s.cfg.Replica.Others()) {
+		if !n.reachable {
+			r.Unreached = append(r.Unreached, n.ID)
+		}
+	}
+	if s.cutOff.Load() {
+		r.Unfit = "most nodes cannot connect to it; check its firewall"
+	}
 	if low && r.Unfit == "" {
 		r.Unfit = "its disk is nearly full"
 	}
 	return r
+}
+
+// isCutOff reports whether most voters answer a node, but cannot call it. Raft lets such a node lead, because only the
+// leader calls. But no other node could pass on a request, or fetch a copy of a file.
+func isCutOff(self string, nodes []node) bool {
+	voters, _ := countVoters(nodes)
+	failing := 0
+	for _, n := range nodes {
+		if n.Voter && n.reachable && slices.Contains(n.Unreached, self) {
+			failing++
+		}
+	}
+	return failing > voters/2
 }
 
 // Runs reports whether a node answers at an address.

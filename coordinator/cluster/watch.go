@@ -26,11 +26,16 @@ var ErrRemoved = errors.New("this node was removed from the cluster; " +
 // has one.
 func (s *Service) Watch(ctx context.Context) {
 	var before []string
+	reached := time.Now()
 	for {
 		nodes := s.askAll(ctx)
 		if ctx.Err() != nil {
 			return
 		}
+		if !isCutOff(s.cfg.Self.Id, nodes) {
+			reached = time.Now()
+		}
+		s.cutOff.Store(time.Since(reached) > 2*reportTimeout) // reports can be from before this node's start
 		now := nodeProblems(nodes)
 		for _, problem := range now {
 			if !slices.Contains(before, problem) {

@@ -61,11 +61,13 @@ func (l *load) programs() *programs { return l.deployment.(*programs) }
 // holdFault waits until the remaining majority has acknowledged changes. With -soak, some faults last much longer.
 func (l *load) holdFault() {
 	l.t.Helper()
-	changes := 20
+	steps := 1
 	if *soak {
-		changes <<= rand.IntN(6)
+		steps <<= rand.IntN(6)
 	}
-	l.waitChanges(changes)
+	for range steps { // each has its own time limit
+		l.waitChanges(20)
+	}
 }
 
 // waitFailure waits until a request to a node has failed. That proves that a fault is real.
@@ -132,6 +134,7 @@ func partition(l *load, node int) {
 func cutOneWay(l *load, from, to []int) {
 	l.cut(from, to)
 	l.holdFault()
+	l.waitCommit()
 	l.heal()
 }
 
