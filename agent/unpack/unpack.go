@@ -1,0 +1,241 @@
+// Package unpack unpacks zip and tar files that users send. It creates only regular files and folders, only in the
+// given folder, and only up to a limit. It does not restore owners, modes or times.
+package unpack
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"compress/bzip2"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strings"
+)
+
+var (
+	// ErrInvalid means that no site unpacks the file: it is damaged, has an unknown format or is not safe.
+	ErrInvalid = errors.New("cannot unpack the file")
+	// ErrTooLarge means that the unpacked files exceed the caller's limit.
+	ErrTooLarge = errors.New("the unpacked files are too large for this site")
+)
+
+const (
+	maxEntries = 100_000 // files and folders
+	maxRatio   = 100     // of unpacked to packed bytes
+	// smallSize is the number of unpacked bytes up to which the ratio does not matter. Masks compress very well.
+	smallSize = 64 << 20
+	maxPath   = 1024 // bytes
+	maxName   = 255  // bytes of one part of a path
+	maxDepth  = 32   // parts of a path
+	// maxZipIndex limits the list of entries of a zip file in bytes, because all of it is kept in memory.
+	maxZipIndex = 32 << 20
+	// maxTarHeaders limits the bytes of a tar file that are not content.
+	maxTarHeaders = maxEntries * 4096
+)
+
+var errTooMany = fmt.Errorf("it has more than %d files and folders", maxEntries)
+
+// Into unpacks src into the empty folder dst. maxBytes limits the size of all files. The format is detected from the
+// content. It fails with ErrInvalid, ErrTooLarge, or an error of the context or the disk, and then leaves some files.
+func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, maxBytes int64) error {
+	u := &unpacker{
+		dst: dst, isFolder: map[string]bool{".": true},
+		left: maxBytes, tooLarge: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, maxBytes),
+	}
+	if most := max(smallSize, maxRatio*src.Size()); most < maxBytes {
+		u.left, u.tooLarge = most, fmt.Errorf("its content is more than %d times as large as the file", maxRatio)
+	}
+
+	err := u.unpack(&source{ctx: ctx, r: src, left: math.MaxInt64})
+	var disk *fs.PathError
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err == nil, errors.Is(err, ErrTooLarge), errors.As(err, &disk):
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrInvalid, err)
+}
+
+// source reads the packed file until the context ends or a number of bytes was read.
+type source struct {
+	ctx  context.Context
+	r    *io.SectionReader
+	left int64
+}
+
+func (s *source) ReadAt(b []byte, offset int64) (int, error) {
+	if err := s.ctx.Err(); err != nil {
+		return 0, err
+	}
+	if s.left -= int64(len(b)); s.left < 0 {
+		return 0, errors.New("its list of files is too long")
+	}
+	return s.r.ReadAt(b, offset)
+}
+
+type unpacker struct {
+	dst      *os.Root
+	isFolder map[string]bool // for each path that was created
+	left     int64           // bytes that may still be written
+	tooLarge error           // when there are more
+}
+
+func (u *unpacker) unpack(src *source) error {
+	r := bufio.NewReaderSize(io.NewSectionReader(src, 0, src.r.Size()), 64<<10)
+	start, err := r.Peek(4)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	case string(start) == "PK\x03\x04", string(start) == "PK\x05\x06":
+		return u.unpackZip(src)
+	case bytes.HasPrefix(start, []byte("BZh")):
+		return u.unpackTar(bzip2.NewReader(r))
+	case bytes.HasPrefix(start, []byte("\x1f\x8b")):
+		plain, err := gzip.NewReader(r)
+		if err != nil {
+			return err
+		}
+		return u.unpackTar(plain)
+	}
+	return u.unpackTar(r)
+}
+
+func (u *unpacker) unpackZip(src *source) error {
+	src.left = maxZipIndex
+	all, err := zip.NewReader(src, src.r.Size())
+	if err != nil {
+		return err
+	}
+	if len(all.File) > maxEntries {
+		return errTooMany
+	}
+	src.left = 2*src.r.Size() + maxZipIndex // more is read only if entries overlap
+
+	for _, f := range all.File {
+		if err := u.addZipEntry(f); err != nil {
+			return fmt.Errorf("%.200q: %w", f.Name, err)
+		}
+	}
+	return nil
+}
+
+func (u *unpacker) addZipEntry(f *zip.File) error {
+	if f.Flags&1 != 0 {
+		return errors.New("encrypted files are not supported")
+	}
+	content, err := f.Open()
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return u.add(f.Name, f.FileInfo(), content)
+}
+
+func (u *unpacker) unpackTar(r io.Reader) error {
+	limited := &io.LimitedReader{R: r, N: u.left + maxTarHeaders}
+	all, before := tar.NewReader(limited), limited.N
+	for n := range maxEntries + 1 {
+		h, err := all.Next()
+		switch {
+		case limited.N == 0:
+			return u.tooLarge
+		case errors.Is(err, io.EOF) && limited.N < before:
+			_, err := io.Copy(io.Discard, limited) // the checksum of a compressed file is at its end
+			return err
+		case err != nil && n == 0:
+			return fmt.Errorf("unknown format (%w); supported: zip, tar, tar.gz, tar.bz2", err)
+		case err != nil:
+			return err
+		}
+		if err := u.addTarEntry(h, all); err != nil {
+			return fmt.Errorf("%.200q: %w", h.Name, err)
+		}
+	}
+	return errTooMany
+}
+
+var errIrregular = errors.New("only regular files and folders are allowed, no links, devices or pipes")
+
+func (u *unpacker) addTarEntry(h *tar.Header, content io.Reader) error {
+	switch h.Typeflag {
+	case tar.TypeXGlobalHeader: // git archive writes one
+		return nil
+	case tar.TypeReg, tar.TypeGNUSparse, tar.TypeDir:
+		return u.add(h.Name, h.FileInfo(), content)
+	}
+	return errIrregular
+}
+
+// add creates one entry. The readers of both formats fail if the content is longer than info says.
+func (u *unpacker) add(name string, info fs.FileInfo, content io.Reader) error {
+	if err := checkPath(name); err != nil {
+		return err
+	}
+	name = path.Clean(name)
+	switch {
+	case info.IsDir():
+		return u.addFolder(name)
+	case !info.Mode().IsRegular():
+		return errIrregular
+	case info.Size() < 0 || info.Size() > u.left:
+		return u.tooLarge
+	}
+	u.left -= info.Size()
+
+	if err := u.reserve(name, false); err != nil {
+		return err
+	}
+	f, err := u.dst.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o444)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(struct{ io.Writer }{f}, content) // only errors of Write may look like errors of the disk
+	return errors.Join(err, f.Close())
+}
+
+func (u *unpacker) addFolder(name string) error {
+	if u.isFolder[name] {
+		return nil
+	}
+	if err := u.reserve(name, true); err != nil {
+		return err
+	}
+	return u.dst.Mkdir(name, 0o700)
+}
+
+// reserve counts a new path, and creates the folders above it.
+func (u *unpacker) reserve(name string, isFolder bool) error {
+	if _, exists := u.isFolder[name]; exists {
+		return errors.New("the name is used twice")
+	}
+	if len(u.isFolder) > maxEntries {
+		return errTooMany
+	}
+	u.isFolder[strings.Clone(name)] = isFolder // name can be part of a large header
+	return u.addFolder(path.Dir(name))
+}
+
+func checkPath(name string) error {
+	parts := strings.Split(name, "/")
+	switch {
+	case path.IsAbs(name) || slices.Contains(parts, ".."):
+		return errors.New(`a path must not begin with "/" or contain ".."`)
+	case strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == '\\' }):
+		return errors.New("a path must not contain a backslash or a control character")
+	case len(name) > maxPath || len(parts) > maxDepth ||
+		slices.ContainsFunc(parts, func(part string) bool { return len(part) > maxName }):
+		return fmt.Errorf("the path is too long; the limits are %d bytes, %d parts, and %d bytes for each part",
+			maxPath, maxDepth, maxName)
+	}
+	return nil
+}
