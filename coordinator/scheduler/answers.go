@@ -22,6 +22,7 @@ type Answer struct {
 	// For a site that accepts the job.
 	Free, Total siteapi.Capacity
 	HasRoom     bool      // for the job, now
+	HasData     bool      // inputs of the job are in its data folders
 	KeptUntil   time.Time // it keeps room for another job, which can start then at the latest; zero: it does not
 	Failed      bool      // the job failed there by the site's fault, so that others try first
 }
@@ -39,6 +40,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 		a.Site, a.Refusal = sites[i].Name, refusal
 		if refusal == nil {
 			a.Free, a.Total, a.Failed = poll.Free, poll.Total, needs.FailedAt(a.Site)
+			a.HasData = needs.HasDataAt(&sites[i])
 			a.HasRoom = needs.Capacity().Fits(poll.Free, poll.Total)
 		}
 	}
@@ -75,6 +77,8 @@ func (a *Answer) Text() string {
 	}
 	if a.Failed {
 		text += "; the job failed there, so another site tries first"
+	} else if a.HasData {
+		text += "; it has the job's data, so it is preferred"
 	}
 	return text
 }

@@ -109,6 +109,9 @@ func Features(d *definition.Definition) []string {
 	if d.NeedsContainer() {
 		all = append(all, siteapi.FeatureContainer)
 	}
+	if slices.ContainsFunc(d.Inputs, func(in definition.Input) bool { return in.Unpack }) {
+		all = append(all, siteapi.FeatureUnpack)
+	}
 	for _, s := range d.Software {
 		if s.Version != "" {
 			all = append(all, softwarePrefix+s.Name+" "+s.Version)

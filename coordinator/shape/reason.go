@@ -155,4 +155,5 @@ func countText(n int64, unit string) string {
 var featureNames = map[string]string{
 	siteapi.FeatureMPI:       "MPI jobs",
 	siteapi.FeatureContainer: "containers",
+	siteapi.FeatureUnpack:    "jobs with inputs to unpack",
 }

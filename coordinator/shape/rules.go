@@ -28,6 +28,14 @@ type knownPattern struct {
 	parsed siteapi.URLPattern
 }
 
+func (p *knownPattern) matches(u *url.URL) bool {
+	if strings.HasPrefix(p.text, dataPrefix) {
+		_, ok := p.parsed.FileName(u)
+		return ok
+	}
+	return p.parsed.Matches(u)
+}
+
 // maxClasses is how many run limits, and how many owners, of one site count. Those after it are ignored, so that
 // this site refuses jobs. Other sites are not affected.
 const maxClasses = 1000
@@ -64,6 +72,9 @@ func (r *Rules) Add(p *siteapi.PollRequest) (changed bool) {
 	for _, pattern := range p.URLs[:min(len(p.URLs), siteapi.MaxURLPatterns)] {
 		changed = r.addPattern(pattern) || changed
 	}
+	for _, address := range p.Data[:min(len(p.Data), siteapi.MaxURLPatterns)] {
+		changed = r.addPattern(dataPrefix+address) || changed
+	}
 	return changed
 }
 
@@ -98,7 +109,7 @@ func (r *Rules) addPattern(text string) bool {
 	if r.patterns[text] {
 		return false
 	}
-	parsed, err := siteapi.ParseURLPattern(text)
+	parsed, err := siteapi.ParseURLPattern(strings.TrimPrefix(text, dataPrefix))
 	if err != nil {
 		return false
 	}
@@ -152,7 +163,7 @@ func (r *Rules) matches(urls []string) string {
 func (r *Rules) matching(u *url.URL, host string) []string {
 	var found []string
 	for _, p := range r.byHost[hostKey(u.Scheme, host)] {
-		if p.parsed.Matches(u) {
+		if p.matches(u) {
 			found = append(found, p.text)
 		}
 	}
@@ -162,6 +173,6 @@ func (r *Rules) matching(u *url.URL, host string) []string {
 // SameAnswers reports whether two polls of a site give the same answer for every shape.
 func SameAnswers(a, b *siteapi.PollRequest) bool {
 	return a.Drain == b.Drain && a.Problem == b.Problem && a.Total == b.Total && slices.Equal(a.Tags, b.Tags) &&
-		slices.Equal(a.URLs, b.URLs) && maps.Equal(a.Software, b.Software) &&
+		slices.Equal(a.URLs, b.URLs) && slices.Equal(a.Data, b.Data) && maps.Equal(a.Software, b.Software) &&
 		reflect.DeepEqual(a.Capabilities, b.Capabilities) && reflect.DeepEqual(a.Accepts, b.Accepts)
 }

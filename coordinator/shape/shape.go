@@ -63,7 +63,7 @@ func (n *Needs) Refusals(sites []Site) []*Reason {
 	if len(n.urls) > 0 {
 		var rules Rules
 		for i := range sites {
-			rules.Add(&siteapi.PollRequest{URLs: sites[i].Poll.URLs})
+			rules.Add(&siteapi.PollRequest{URLs: sites[i].Poll.URLs, Data: sites[i].Poll.Data})
 		}
 		for i := range n.urls {
 			matches[i] = rules.matches(n.urls[i : i+1])
@@ -75,7 +75,7 @@ func (n *Needs) Refusals(sites []Site) []*Reason {
 	for i := range sites {
 		reasons[i] = s.Refusal(&sites[i])
 		if reasons[i] != nil && reasons[i].Rule == RuleURL {
-			isForbidden := func(patterns string) bool { return !mayFetch(patterns, sites[i].Poll.URLs) }
+			isForbidden := func(patterns string) bool { return !canGet(patterns, sites[i].Poll) }
 			reasons[i].what = n.urls[slices.IndexFunc(matches, isForbidden)]
 		}
 	}
@@ -121,7 +121,7 @@ func (s *Shape) check(site *Site) Reason {
 	if r := s.checkPolicy(&needs, p, false); r.Rule != "" {
 		return r
 	}
-	if !mayFetch(s.urls, p.URLs) {
+	if !canGet(s.urls, p) {
 		return Reason{Rule: RuleURL}
 	}
 	return needs.checkTotal(p.Total)
@@ -242,20 +242,6 @@ func (r *resources) checkFeatures(has *siteapi.Capabilities, software map[string
 // longer than any limit.
 func (s *Shape) isTooLong(limit int64) bool {
 	return limit > 0 && (s.runLimit == 0 || s.runLimit > limit)
-}
-
-// mayFetch reports whether each input by URL matches one of the site's patterns. urls is like Shape.urls.
-func mayFetch(urls string, allowed []string) bool {
-	for matching := range eachLine(urls) {
-		isAllowed := false
-		for pattern := range strings.SplitSeq(matching, "\t") {
-			isAllowed = isAllowed || pattern != "" && slices.Contains(allowed, pattern)
-		}
-		if !isAllowed {
-			return false
-		}
-	}
-	return true
 }
 
 // checkTotal returns what the site offers too little of, even without other jobs.

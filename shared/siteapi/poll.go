@@ -42,6 +42,7 @@ type PollRequest struct {
 	Capabilities Capabilities `json:"capabilities"`      // what one attempt may use
 	Accepts      []AcceptRule `json:"accepts"`           // jobs that the site's policy allows; it gets no others
 	URLs         []string     `json:"urls,omitempty"`    // inputs that the agent may download; see CheckURLPattern
+	Data         []string     `json:"data,omitempty"`    // URLs of the site's data folders; see ParseDataURL
 	Tags         []string     `json:"tags,omitempty"`    // words by which users choose sites; at most MaxTags
 	Drain        bool         `json:"drain,omitempty"`   // the site wants no new leases
 	Problem      string       `json:"problem,omitempty"` // with Drain: the reason, for people
@@ -71,6 +72,7 @@ type Capabilities struct {
 const (
 	FeatureMPI       = "mpi"       // can start a code once for each of its tasks
 	FeatureContainer = "container" // can run a code in a container image
+	FeatureUnpack    = "unpack"    // can unpack inputs
 )
 
 // AcceptRule is one rule of the site's policy. A job is allowed if it matches all fields of one rule; an empty field

@@ -3,6 +3,7 @@ package siteapi
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"net/url"
@@ -165,6 +166,25 @@ func (p URLPattern) Matches(u *url.URL) bool {
 		return strings.HasPrefix(u.Path, p.path)
 	}
 	return u.Path == p.path
+}
+
+// ParseDataURL parses the URL of a data folder: a pattern that names its host and ends in "/".
+func ParseDataURL(text string) (URLPattern, error) {
+	p, err := ParseURLPattern(text)
+	if err == nil && (p.Host == AnyHost || !strings.HasSuffix(p.path, "/")) {
+		err = errors.New(`the URL of a data folder must name its host and end in "/"`)
+	}
+	return p, err
+}
+
+// FileName returns the relative path that u has in the data folder with the URL p. A URL with a query has none, because
+// the server may answer it with something else than the file. u must come from ParseURL.
+func (p URLPattern) FileName(u *url.URL) (name string, ok bool) {
+	if !p.Matches(u) || u.RawQuery != "" || strings.Contains(strings.ToLower(u.RawPath), "%2f") {
+		return "", false
+	}
+	name = strings.TrimPrefix(u.Path, p.path)
+	return name, fs.ValidPath(name) && !strings.Contains(name, "\x00")
 }
 
 // URLAllowed reports whether a pattern matches u, which must come from ParseURL. Invalid patterns match nothing.

@@ -107,7 +107,8 @@ func (q *Queue) firstFitting(s *site, ls *lines, now time.Time) *entry {
 	kinds := func() []*kind { return q.fitting }
 	fits := func(k *kind) bool { return k.fits == q.choice }
 	l := ls.firstOf(kinds, fits, func(l *line) bool {
-		return s.leavesRoom(l.kind.room, l.jobs[0].Needs.RunLimit, now) && !q.failedAt(s, l.lineKey)
+		return s.leavesRoom(l.kind.room, l.jobs[0].Needs.RunLimit, now) && !q.failedAt(s, l.lineKey) &&
+			!q.waitsForData(l.jobs[0], s, now)
 	})
 	if l == nil {
 		return nil

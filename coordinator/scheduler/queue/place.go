@@ -83,14 +83,19 @@ func (q *Queue) siteFor(e *entry, now time.Time) *site {
 
 func (q *Queue) canStart(e *entry, s *site, now time.Time) bool {
 	k := e.line.kind
-	if s.stale || k.blocked || !s.hasRoom(k.room) || !s.accepts(k) || q.failedAt(s, e.line.lineKey) {
+	if s.stale || k.blocked || !s.hasRoom(k.room) || !s.accepts(k) || q.failedAt(s, e.line.lineKey) ||
+		q.waitsForData(e, s, now) {
 		return false
 	}
 	return !s.plan(now) || s.holds == e || s.leavesRoom(k.room, e.Needs.RunLimit, now)
 }
 
-// isBetter reports whether a site suits a job better than another one: it has more of the large inputs, or more room.
+// isBetter reports whether a site suits a job better than another one: it has more inputs in data folders, more of the
+// large inputs in its cache, or more room.
 func (s *site) isBetter(other *site, e *entry) bool {
+	if mine, its := e.line.kind.shape.DataAt(&s.Site), e.line.kind.shape.DataAt(&other.Site); mine != its {
+		return mine > its
+	}
 	if mine, its := s.inputs.count(e.Inputs), other.inputs.count(e.Inputs); mine != its {
 		return mine > its
 	}

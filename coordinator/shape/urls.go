@@ -1,0 +1,59 @@
+package shape
+
+import (
+	"slices"
+	"strings"
+
+	"consort/shared/siteapi"
+)
+
+// dataPrefix marks the URL of a data folder among the patterns of Shape.urls. Such a URL matches fewer inputs than the
+// same text as a pattern for fetching.
+const dataPrefix = "data:"
+
+// canGet reports whether a site has or may fetch each input by URL. urls is like Shape.urls.
+func canGet(urls string, p *siteapi.PollRequest) bool {
+	for matching := range eachLine(urls) {
+		if !hasPattern(matching, "", p.URLs) && !hasPattern(matching, dataPrefix, p.Data) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasPattern reports whether a line of Shape.urls has one of a site's patterns, with a prefix.
+func hasPattern(matching, prefix string, patterns []string) bool {
+	for pattern := range strings.SplitSeq(matching, "\t") {
+		if text, ok := strings.CutPrefix(pattern, prefix); ok && text != "" && slices.Contains(patterns, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// UsesData reports whether some site may have an input in a data folder.
+func (s *Shape) UsesData() bool { return strings.Contains(s.urls, dataPrefix) }
+
+// DataAt returns how many of the inputs a site has in its data folders. Inputs that match the same patterns count once.
+func (s *Shape) DataAt(site *Site) (n int) {
+	if len(site.Poll.Data) == 0 {
+		return 0
+	}
+	for matching := range eachLine(s.urls) {
+		if hasPattern(matching, dataPrefix, site.Poll.Data) {
+			n++
+		}
+	}
+	return n
+}
+
+// HasDataAt reports whether a site has an input of the job in a data folder.
+func (n *Needs) HasDataAt(site *Site) bool {
+	if len(n.urls) == 0 || len(site.Poll.Data) == 0 {
+		return false
+	}
+	var rules Rules
+	rules.Add(&siteapi.PollRequest{Data: site.Poll.Data})
+	s := rules.Shape(n)
+	return s.DataAt(site) > 0
+}
