@@ -144,7 +144,9 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	}
 	opened = append(opened, rt.Fragments.Close)
 
-	rt.Cache, err = staging.OpenCache(staging.CacheConfig{Dir: state("cache"), MaxBytes: a.cfg.Cache, Logger: a.logger})
+	rt.Cache, err = staging.OpenCache(staging.CacheConfig{
+		Dir: state("cache"), MaxBytes: a.cfg.Cache, MinFree: a.cfg.MinFree, Logger: a.logger,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +178,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
 		Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version},
+		Private:     a.cfg.PrivatePaths(),
 		Definitions: &attempt.Definitions{},
 		Logger:      a.logger,
 		SlotFreed:   a.reofferSlots,

@@ -96,7 +96,7 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	c := siteapi.Capabilities{
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
-		ScratchBytes: roundDown(freeSpace(a.rt.Dir)),
+		ScratchBytes: roundDown(freeSpace(a.rt.Dir)), Features: []string{siteapi.FeatureUnpack},
 	}
 	if len(a.rt.Wrapper.MPI) > 0 {
 		c.Features = append(c.Features, siteapi.FeatureMPI)

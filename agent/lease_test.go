@@ -597,7 +597,8 @@ func TestMissingCapabilities(t *testing.T) {
 			t.Errorf("%s: got %s: %s", what, j.Class, j.Message)
 		}
 	}
-	if s := w.c.Polls()[0].Capabilities; s.Nodes != 1 || s.GPUs != 0 || len(s.Features) != 0 || s.ScratchBytes <= 0 {
+	if s := w.c.Polls()[0].Capabilities; s.Nodes != 1 || s.GPUs != 0 || s.ScratchBytes <= 0 ||
+		!slices.Equal(s.Features, []string{siteapi.FeatureUnpack}) {
 		t.Errorf("the site says that it serves %+v", s)
 	}
 }

@@ -208,7 +208,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) attempt.Permission
 	installed, image := p.Installed(software...)
 	return attempt.Permission{
 		Software: installed, Image: image, Variables: p.Variables(software...),
-		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(),
+		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
 	}
 }
 
@@ -218,6 +218,7 @@ type policySummary struct {
 	// placements are where the batch system runs the jobs of each rule.
 	placements []batch.Placement
 	urls       []string          // patterns of the URLs that may be fetched
+	data       []string          // URLs of the data folders
 	tags       []string          // words by which users choose sites
 	software   map[string]string // declared versions by name
 	drain      bool              // true: no job is accepted
@@ -245,7 +246,7 @@ func (p *policyFile) summary() policySummary {
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		software: now.Versions()}
+		data: now.DataURLs(), software: now.Versions()}
 }
 
 // describePolicyError describes an error in the policy for people at other sites. It names the place of the first

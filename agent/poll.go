@@ -166,7 +166,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		WorkFolderID: a.rt.WorkFolderID, Capabilities: a.capabilities(batch.Placement{}),
 		Free: a.freeCapacity(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
-		Attempts: []siteapi.AttemptInfo{},
+		Data: ready.data, Attempts: []siteapi.AttemptInfo{},
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes

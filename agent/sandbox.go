@@ -29,6 +29,7 @@ func (a *Agent) sandbox() *local.Sandbox {
 		a.logger.Warn(fmt.Sprintf("running jobs can read %s when it is replaced, because jobs need access to its folder; "+
 			"move it to a folder of its own", file))
 	}
+	a.rt.Sandboxed = true
 	return box
 }
 
@@ -44,6 +45,15 @@ func (a *Agent) newSandbox() (*local.Sandbox, error) {
 		ReadOnly: a.cfg.trustedFiles(),
 		Folders:  append([]string{a.cfg.State, a.cfg.Work}, a.cfg.Hide...),
 	})
+}
+
+// PrivatePaths returns the files and folders that must not become readable through a data folder.
+func (c *Config) PrivatePaths() []string {
+	all := append([]string{c.KeyFile, c.Policy, c.State, c.Work, "/proc", "/run/user", "/run/screen"}, c.Hide...)
+	if home, err := os.UserHomeDir(); err == nil {
+		all = append(all, filepath.Join(home, ".ssh"))
+	}
+	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
 // trustedFiles returns the files, other than the policy, that decide what the agent does. Whoever can change one

@@ -9,6 +9,7 @@
 //
 //   - attempt.go: from stage to stage, and what happens after an error
 //   - prepare.go, inputs.go: the site's policy, and everything that is on disk before the job is submitted
+//   - data.go: inputs that are at the site already
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
 //   - failure.go: whether the attempt failed, and in which class

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -50,11 +51,13 @@ func (b *Definitions) get(
 	g.SetLimit(parallelFetches)
 	for i, f := range lease.Definition.Files {
 		g.Go(func() error {
-			path, err := fetchContent(gctx, c, cache, ref, f.SHA256, f.Size)
+			err := fetchContent(gctx, c, cache, ref, f.SHA256, f.Size)
 			if err != nil {
 				return fmt.Errorf("fetch %s of the definition: %w", f.Path, err)
 			}
-			data[i], err = os.ReadFile(path)
+			var content bytes.Buffer
+			err = cache.Use(f.SHA256, func(src *os.File) error { return staging.CopyVerified(gctx, &content, src, f.SHA256) })
+			data[i] = content.Bytes()
 			return err
 		})
 	}
@@ -101,17 +104,17 @@ func (b *Definitions) keep(bundle *definition.Bundle) {
 	b.kept[bundle.Digest] = bundle
 }
 
-// fetchContent returns the path of a content in the site's cache. It fetches the content if it is missing there.
+// fetchContent fetches a content from the coordinators, unless the site's cache has it.
 func fetchContent(
 	ctx context.Context, c *client.Client, cache *staging.Cache, ref siteapi.AttemptRef, sha256 string, size int64,
-) (string, error) {
-	path, err := cache.Get(ctx, sha256, size, func(ctx context.Context, w io.Writer, offset int64) error {
+) error {
+	err := cache.Get(ctx, sha256, size, func(ctx context.Context, w io.Writer, offset int64) error {
 		return c.Content(ctx, ref, sha256, w, offset)
 	})
 	var refused *client.Error
 	if errors.As(err, &refused) && client.IsFinal(err) && !client.IsStale(err) {
-		return "", failf(definition.ClassTransfer, "the coordinators refused to send the content %s: %s",
+		return failf(definition.ClassTransfer, "the coordinators refused to send the content %s: %s",
 			sha256, refused.Message)
 	}
-	return path, err
+	return err
 }

@@ -171,7 +171,8 @@ func placeTestInput(t *testing.T, a *Attempt) error {
 		t.Fatal(err)
 	}
 	a.rt.Cache = cache
-	input := siteapi.Input{Name: "data", SHA256: sha, Size: size}
-	_, err = a.placeInput(t.Context(), input, filepath.Join(a.dir.work(), "data.txt"), fetchLimits{})
-	return err
+	return a.placeInput(t.Context(), &input{
+		Input: siteapi.Input{Name: "data", SHA256: sha, Size: size},
+		def:   &definition.Input{}, path: filepath.Join(a.dir.work(), "data.txt"),
+	})
 }

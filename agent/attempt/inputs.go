@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/jobfile"
 	"consort/agent/staging"
+	"consort/agent/unpack"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -21,54 +24,133 @@ import (
 type placedInputs struct {
 	paths     map[string][]string // by role, relative to the working directory
 	transfers []siteapi.Transfer  // in the order of the lease
+
+	// dataFolders are the folders of this machine that inputs link to, as absolute paths without links. The code must
+	// see them at the same paths, read-only.
+	dataFolders []string
 }
 
-// placeInputs fetches the inputs and copies them to the working directory.
+// input is one file of the lease while it is placed.
+type input struct {
+	siteapi.Input
+	def        *definition.Input
+	permission *Permission
+	path       string // in the working directory, absolute
+
+	transfer   siteapi.Transfer
+	dataFolder string // that path links to; empty: it is no link
+}
+
+// placeInputs puts the inputs into the working directory.
 func (a *Attempt) placeInputs(
 	ctx context.Context, bundle *definition.Bundle, permission Permission,
 ) (*placedInputs, error) {
-	placed := &placedInputs{paths: map[string][]string{}, transfers: make([]siteapi.Transfer, len(a.lease.Inputs))}
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelFetches)
+	placed := &placedInputs{paths: map[string][]string{}}
+	var all []*input
 	for i, in := range a.lease.Inputs {
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
-			err := failf(definition.ClassSiteTransient, "the lease has an input %q, which the definition does not have", in.Name)
-			g.Go(func() error { return err })
-			break
+			return nil,
+				failf(definition.ClassSiteTransient, "the lease has an input %q, which the definition does not have", in.Name)
 		}
 		at := inputPath(def, in, i)
 		placed.paths[def.Name] = append(placed.paths[def.Name], at)
-		g.Go(func() (err error) {
-			placed.transfers[i], err = a.placeInput(gctx, in, filepath.Join(a.dir.work(), at), fetchLimitsOf(def, permission))
-			return err
-		})
+		all = append(all, &input{Input: in, def: def, permission: &permission, path: filepath.Join(a.dir.work(), at)})
 	}
-	return placed, g.Wait()
+
+	g, gctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelFetches)
+	for _, in := range all {
+		g.Go(func() error { return a.placeInput(gctx, in) })
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+
+	for _, in := range all {
+		placed.transfers = append(placed.transfers, in.transfer)
+		if in.dataFolder != "" && !slices.Contains(placed.dataFolders, in.dataFolder) {
+			placed.dataFolders = append(placed.dataFolders, in.dataFolder)
+		}
+	}
+	return placed, nil
 }
 
-func (a *Attempt) placeInput(
-	ctx context.Context, in siteapi.Input, dst string, limits fetchLimits,
-) (siteapi.Transfer, error) {
-	got := siteapi.Transfer{Name: in.Name, Files: 1, Protocol: "https", Start: now(), Bytes: in.Size, SHA256: in.SHA256}
-	var err error
-	if in.URL != "" {
-		err = a.download(ctx, in, limits, &got)
-	} else if _, err = fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
-		err = fmt.Errorf("fetch input %s: %w", in.Name, err)
+func (a *Attempt) placeInput(ctx context.Context, in *input) error {
+	in.transfer = siteapi.Transfer{
+		Name: in.Name, Files: 1, Protocol: "https", Start: now(), Bytes: in.Size, SHA256: in.SHA256,
 	}
+	if in.URL == "" {
+		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
+			return fmt.Errorf("fetch input %s: %w", in.Name, err)
+		}
+		return a.placeCached(ctx, in)
+	}
+
+	f, folder, err := a.openData(in)
 	if err != nil {
-		return got, err
+		return err
 	}
-	got.End = now()
-	f, err := jobfile.Create(string(a.dir), dst, 0o600)
+	if f != nil {
+		defer f.Close()
+		return a.placeData(ctx, in, f, folder)
+	}
+
+	if err := a.download(ctx, in); err != nil {
+		return err
+	}
+	return a.placeCached(ctx, in)
+}
+
+// placeCached gives the job a file of the cache.
+func (a *Attempt) placeCached(ctx context.Context, in *input) error {
+	in.transfer.End = now()
+	err := a.rt.Cache.Use(in.transfer.SHA256, func(src *os.File) error {
+		if !in.def.Unpack {
+			return a.copyInput(ctx, in, src)
+		}
+		if err := staging.CopyVerified(ctx, io.Discard, src, in.transfer.SHA256); err != nil {
+			return err
+		}
+		return a.unpackInput(ctx, in, src)
+	})
+	return placeFailure(ctx, in, err)
+}
+
+func (a *Attempt) copyInput(ctx context.Context, in *input, src *os.File) error {
+	dst, err := jobfile.Create(string(a.dir), in.path, 0o600)
 	if err != nil {
-		return got, preparationFailure(err)
+		return err
 	}
-	if err := a.rt.Cache.Place(got.SHA256, f); err != nil {
-		return got, fmt.Errorf("place input %s: %w", in.Name, err)
+	return errors.Join(staging.CopyVerified(ctx, dst, src, in.transfer.SHA256), dst.Chmod(0o444), dst.Close())
+}
+
+func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) error {
+	dst, err := jobfile.CreateFolder(string(a.dir), in.path)
+	if err != nil {
+		return err
 	}
-	return got, nil
+	defer dst.Close()
+	return unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.permission.MaxUnpacked)
+}
+
+// placeFailure returns what an error in placing an input means for the attempt, or nil if there is no error.
+func placeFailure(ctx context.Context, in *input, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("input %s: %w", in.Name, err)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, staging.ErrNotCached):
+		return err // the step is repeated, and fetches the file again
+	case errors.Is(err, unpack.ErrInvalid):
+		return failf(definition.ClassUser, "%v", err)
+	case errors.Is(err, unpack.ErrTooLarge):
+		return failf(definition.ClassSiteConfig, "%v", err)
+	}
+	return preparationFailure(err)
 }
 
 // fetchLimits limits the download of an input by its URL.
@@ -77,7 +159,7 @@ type fetchLimits struct {
 	declared bool // MaxBytes comes from the definition, not from the site's policy
 }
 
-func fetchLimitsOf(def *definition.Input, permission Permission) fetchLimits {
+func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
 	l := fetchLimits{Rules: staging.Rules{URLs: permission.URLs, MaxBytes: permission.MaxInput}}
 	if most := int64(def.MaxSize); most > 0 && most <= l.MaxBytes {
 		l.MaxBytes, l.declared = most, true
@@ -85,26 +167,19 @@ func fetchLimitsOf(def *definition.Input, permission Permission) fetchLimits {
 	return l
 }
 
-// download fetches an input by its URL into the cache, and adds its hash, size and protocol to got.
-func (a *Attempt) download(ctx context.Context, in siteapi.Input, limits fetchLimits, got *siteapi.Transfer) error {
-	var downloadErr error
-	var disk diskWriter
-	sha, size, err := a.rt.Cache.Add(func(w io.Writer) error {
-		disk.w = w
-		got.Protocol, downloadErr = a.rt.Downloader.Get(ctx, in.URL, limits.Rules, &disk)
-		return downloadErr
-	})
+// download fetches an input by its URL into the cache, and adds its hash, size and protocol to its transfer.
+func (a *Attempt) download(ctx context.Context, in *input) error {
+	limits := fetchLimitsOf(in.def, in.permission)
+	got, err := a.rt.Cache.Download(ctx, a.rt.Downloader, in.URL, limits.Rules)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case disk.err != nil:
-		return preparationFailure(disk.err)
-	case downloadErr != nil:
-		return failf(downloadClass(downloadErr, limits), "input %s: %v", in.Name, downloadErr)
-	case err != nil:
+	case errors.Is(err, staging.ErrDisk):
 		return preparationFailure(err)
+	case err != nil:
+		return failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
 	}
-	got.SHA256, got.Bytes = sha, size
+	in.transfer.SHA256, in.transfer.Bytes, in.transfer.Protocol = got.SHA256, got.Size, got.Scheme
 	return nil
 }
 
@@ -119,20 +194,6 @@ func downloadClass(err error, limits fetchLimits) definition.Class {
 		return definition.ClassUser
 	}
 	return definition.ClassTransfer
-}
-
-// diskWriter keeps the error of the disk, to distinguish it from an error of the server.
-type diskWriter struct {
-	w   io.Writer
-	err error
-}
-
-func (w *diskWriter) Write(b []byte) (int, error) {
-	n, err := w.w.Write(b)
-	if err != nil {
-		w.err = err
-	}
-	return n, err
 }
 
 // inputPath returns the path of an input in the working directory. A directory for several inputs keeps the users'

@@ -181,7 +181,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement = permission.Placement
 		d.Facts.Staged = staged
-		d.Facts.Transfers = in.transfers
+		d.Facts.Transfers, d.DataFolders = in.transfers, in.dataFolders
 		d.Facts.Configs = configs
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions
 	}, nil

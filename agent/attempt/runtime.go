@@ -10,6 +10,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/client"
 	"consort/agent/journal"
+	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -31,6 +32,8 @@ type Runtime struct {
 	System       string             // name of the batch system: local, slurm, …
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
+	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
+	Private      []string           // files and folders that no data folder may overlap
 
 	Journal     *journal.Journal
 	Audit       *audit.Log
@@ -70,6 +73,9 @@ type Permission struct {
 	MaxOutput int64             // bytes of all outputs; 0: no limit
 	URLs      []string          // patterns of the URLs that inputs may be fetched from
 	MaxInput  int64             // bytes of one input that is fetched by its URL
+
+	Data        []policy.Data // folders with inputs that need not be fetched
+	MaxUnpacked int64         // bytes of one input after it is unpacked
 
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Placement batch.Placement    // where the batch system runs the job

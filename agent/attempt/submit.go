@@ -105,7 +105,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 	return batch.Spec{
 		Name: a.batchName(), Job: a.lease.Job, Epoch: a.lease.Epoch,
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
-		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner,
+		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 	}
 }

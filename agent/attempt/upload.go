@@ -50,6 +50,8 @@ func (a *Attempt) upload(ctx context.Context) error {
 		return err
 	}
 
+	a.keepResults(ctx, files)
+
 	data, err := json.Marshal(files)
 	if err != nil {
 		return fmt.Errorf("encode the manifest: %w", err)

@@ -49,6 +49,8 @@ type Spec struct {
 	ReadOnlyDir string // folder next to WorkDir that the code must not change, absolute; may be empty
 	Wrapper     string // absolute path of the script that WriteWrapper wrote
 
+	DataFolders []string // that inputs link to; a sandbox shows them read-only. Absolute paths without links
+
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
 	WallTime  time.Duration     // to request from the batch system; 0: as long as it allows. Tracker sets it

@@ -69,6 +69,7 @@ func Run(ctx context.Context, cfg Config) []Result {
 	}
 	all = append(all, checkIdentity(ctx, site)...)
 	all = append(all, checkPolicy(site.Policy))
+	all = append(all, checkData(site)...)
 	all = append(all, checkDisks(site)...)
 	return append(all, checkBatch(ctx, cfg, site)...)
 }

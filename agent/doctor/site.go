@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -153,7 +154,8 @@ exit 0
 func trialCommand(site agent.Config) []string {
 	home, _ := os.UserHomeDir()   // without one, there are no files that run at the next login
 	program, _ := os.Executable() // Linux always knows it
-	return []string{"/bin/sh", "-c", trialScript, "sh", site.KeyFile, home, site.Policy, site.File, program}
+	return slices.Concat([]string{"/bin/sh", "-c", dataScript + trialScript, "sh"}, dataArguments(site),
+		[]string{site.KeyFile, home, site.Policy, site.File, program})
 }
 
 // readTrial interprets the output of trialScript.
@@ -168,6 +170,11 @@ func readTrial(site agent.Config, output string) []Result {
 	all := []Result{
 		ok("trial job", "it ran on "+strings.Join(seen["node"], "")),
 		ok("work folder", "the compute node uses the same one"),
+	}
+	// With local, jobs run on this machine, and the sandbox shows a data folder to those that need it.
+	if lacks := seen["lacks"]; len(lacks) > 0 && site.Batch.System != "local" {
+		all = append(all, problem("data on nodes", "the compute node does not have "+strings.Join(lacks, ", "),
+			"mount it at the same path on all compute nodes, or remove it from [[data]] in the policy"))
 	}
 	if site.File == "" {
 		return all // there is nothing to protect yet

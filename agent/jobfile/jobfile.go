@@ -84,6 +84,34 @@ func Create(folder, path string, mode fs.FileMode) (*os.File, error) {
 	return root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 }
 
+// Link creates path as a symbolic link to target, as Create creates a file.
+func Link(folder, path, target string) error {
+	root, name, err := open(folder, path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		return err
+	}
+	return root.Symlink(target, name)
+}
+
+// CreateFolder creates and opens the folder path, which is below an attempt's folder.
+func CreateFolder(folder, path string) (*os.Root, error) {
+	root, name, err := open(folder, path)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+
+	if err := root.MkdirAll(name, 0o700); err != nil {
+		return nil, err
+	}
+	return root.OpenRoot(name + onlyFolder)
+}
+
 // Write writes the file path, which is in an attempt's folder or below. It replaces whatever is there, atomically.
 // Nothing is synced.
 func Write(folder, path string, data []byte, mode fs.FileMode) error {

@@ -44,6 +44,8 @@ type Policy struct {
 	Environment map[string]string   `toml:"environment,omitempty"` // environment variables of every code
 	Software    map[string]Software `toml:"software,omitempty"`    // what the software names of definitions mean here
 	Fetch       Fetch               `toml:"fetch,omitempty"`       // what the agent may fetch as inputs; nothing else
+	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
+	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 }
 
@@ -85,7 +87,7 @@ type Request struct {
 	Cores       int           // to be reserved
 	MemoryBytes int64         // to be reserved
 	Duration    time.Duration // run limit of the job; 0: none
-	URLs        []string      // of inputs that are to be fetched
+	URLs        []string      // of inputs that are given by URL
 	// Fits reports whether the part of the batch system that a rule selects can run the job. nil: all can.
 	Fits func(*Rule) bool
 }
@@ -151,7 +153,7 @@ func Parse(file string, text []byte) (*Policy, error) {
 // emptyLimits finds clauses with an empty value. In a Rule an empty value means no limit, but the author of "owners =
 // []" or "max_cores = 0" may mean that nothing is allowed.
 func (p *Policy) emptyLimits(where *config.Positions) []problem {
-	found := p.Fetch.emptyLimits(where)
+	found := append(p.Fetch.emptyLimits(where), p.Unpack.emptyLimits(where)...)
 	for i, rule := range p.Allow {
 		for _, clause := range []struct {
 			key   string
@@ -179,6 +181,9 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 // rule's limits.
 func (p *Policy) Match(r Request) (int, error) {
 	for _, text := range r.URLs {
+		if _, _, found := FindData(p.Data, text); found {
+			continue
+		}
 		if err := p.Fetch.allows(text); err != nil {
 			return 0, err
 		}
@@ -301,6 +306,7 @@ func (p *Policy) problems() []problem {
 	}
 	all = append(all, tagProblems(p.Tags)...)
 	all = append(all, p.Fetch.problems()...)
+	all = append(all, dataProblems(p.Data)...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
 	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
 		key, software := "software."+name, p.Software[name]

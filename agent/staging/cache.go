@@ -1,7 +1,6 @@
 package staging
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,9 +13,10 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"consort/shared/ids"
 )
@@ -26,12 +26,15 @@ var (
 	ErrNotCached = errors.New("not in the input cache")
 	// ErrMismatch means that a fetched file does not have the expected size or SHA-256. It was deleted.
 	ErrMismatch = errors.New("the fetched file does not have the expected size and SHA-256")
+	// ErrDisk means that a download failed because of the cache's disk.
+	ErrDisk = errors.New("cannot write to the input cache")
 )
 
 // CacheConfig configures a Cache.
 type CacheConfig struct {
 	Dir      string       // created if missing; required; used by one process at a time
-	MaxBytes int64        // of all complete files; the least recently used are deleted above it; 0: 20 GiB
+	MaxBytes int64        // of all files; the least recently used are deleted above it; 0: 20 GiB
+	MinFree  int64        // bytes that the agent needs free on the disk; see RoomForResults
 	Logger   *slog.Logger // required
 }
 
@@ -39,12 +42,15 @@ type CacheConfig struct {
 // be called concurrently.
 //
 // Jobs get copies of the cached files. A hard link would let one job change the input of the next, because all jobs
-// run as the agent's account. On file systems that share extents (Btrfs, XFS), a copy is fast and needs no space.
+// run as the agent's account. On file systems that share extents (Btrfs, XFS), a copy needs no space.
+//
+// A file is verified each time it is used. So files are not synced: one that a power cut has damaged is fetched again.
 type Cache struct {
-	cfg CacheConfig
+	cfg   CacheConfig
+	locks keyLocks
 
-	mu       sync.Mutex
-	fetching map[string]chan struct{} // closed when the fetch ends
+	mu   sync.Mutex
+	used usage // too high if files were replaced or removed since evict counted them
 }
 
 // OpenCache opens the cache, or creates it. The next Get completes files that were fetched in part.
@@ -53,20 +59,20 @@ func OpenCache(cfg CacheConfig) (*Cache, error) {
 		return nil, errors.New("input cache: Dir and Logger are required")
 	}
 	setDefault(&cfg.MaxBytes, 20<<30)
-	c := &Cache{cfg: cfg, fetching: make(map[string]chan struct{})}
+	c := &Cache{cfg: cfg}
 	for _, d := range []string{c.fileDir(), c.partDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return nil, fmt.Errorf("make the input cache: %w", err)
 		}
 	}
-	left, err := fs.Glob(os.DirFS(c.partDir()), unnamedPattern) // left by a killed process
+	left, err := fs.Glob(os.DirFS(c.partDir()), unnamedPrefix+"*") // left by a killed process
 	for _, name := range left {
 		err = errors.Join(err, os.Remove(c.part(name)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("clean the input cache: %w", err)
 	}
-	return c, nil
+	return c, c.evict("")
 }
 
 func (c *Cache) fileDir() string        { return filepath.Join(c.cfg.Dir, "sha256") }
@@ -77,33 +83,56 @@ func (c *Cache) part(sha string) string { return filepath.Join(c.partDir(), sha)
 // Fetch writes a file to w, starting at offset.
 type Fetch func(ctx context.Context, w io.Writer, offset int64) error
 
-// Get returns the path of the file with this SHA-256 and size in bytes. If the cache does not have it, Get fetches it
+// Get brings the file with this SHA-256 and size in bytes into the cache. If the cache does not have it, Get fetches it
 // once for all concurrent callers, and resumes an interrupted fetch. It fails with ErrMismatch, or with the error of
 // fetch, of the context or of the disk.
 //
-// The file can be evicted at any later time. Place makes a permanent copy.
-func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) (string, error) {
+// The file can be evicted at any later time.
+func (c *Cache) Get(ctx context.Context, sha string, size int64, fetch Fetch) error {
 	if !ids.ValidSHA256(sha) || size < 0 {
-		return "", fmt.Errorf("input with SHA-256 %q and size %d: %w", sha, size, ErrMismatch)
+		return fmt.Errorf("input with SHA-256 %q and size %d: %w", sha, size, ErrMismatch)
 	}
-	for {
-		busy, leave := c.beginFetch(sha)
-		if busy == nil {
-			defer leave()
-			return c.get(ctx, sha, size, fetch)
-		}
-		select {
-		case <-ctx.Done():
-			return "", ctx.Err()
-		case <-busy: // c.get checks whether the other fetch succeeded
-		}
+	_, unlock, err := c.locks.lock(ctx, sha)
+	if err != nil {
+		return err
 	}
+	defer unlock()
+	if c.touch(sha, size) {
+		return nil
+	}
+
+	resumed, err := c.fetch(ctx, sha, size, fetch)
+	if errors.Is(err, ErrMismatch) && resumed { // the first part on disk may be damaged: fetch the whole file once
+		_, err = c.fetch(ctx, sha, size, fetch)
+	}
+	if err != nil {
+		return err
+	}
+	return c.store(c.part(sha), sha, size)
 }
 
-// Add stores what write writes, and returns its SHA-256 and size. It is for files whose hash is not known before. It
-// fails with the error of write or of the disk.
+// touch reports whether the cache has a file, and marks it as used.
+func (c *Cache) touch(sha string, size int64) bool {
+	if !ids.ValidSHA256(sha) {
+		return false
+	}
+	info, err := os.Lstat(c.file(sha))
+	now := time.Now()
+	return err == nil && info.Mode().IsRegular() && info.Size() == size && os.Chtimes(c.file(sha), now, now) == nil
+}
+
+// store moves a complete file to its place.
+func (c *Cache) store(path, sha string, size int64) error {
+	if err := os.Rename(path, c.file(sha)); err != nil {
+		return fmt.Errorf("keep a fetched input: %w", err)
+	}
+	c.added(sha, size)
+	return nil
+}
+
+// Add stores what write writes, and returns its SHA-256 and size. It fails with the error of write or of the disk.
 func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err error) {
-	f, err := os.CreateTemp(c.partDir(), unnamedPattern)
+	f, err := os.CreateTemp(c.partDir(), unnamedPrefix)
 	if err != nil {
 		return "", 0, fmt.Errorf("open a fetched input: %w", err)
 	}
@@ -114,66 +143,33 @@ func (c *Cache) Add(write func(w io.Writer) error) (sha string, size int64, err 
 	if err := write(w); err != nil {
 		return "", 0, err
 	}
-	if err := f.Sync(); err != nil {
-		return "", 0, fmt.Errorf("sync a fetched input: %w", err)
-	}
-
-	sha = hex.EncodeToString(w.sum.Sum(nil))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := os.Rename(f.Name(), c.file(sha)); err != nil {
-		return "", 0, fmt.Errorf("keep a fetched input: %w", err)
-	}
-	return sha, w.n, c.evict(sha)
+	return w.sha256(), w.n, c.store(f.Name(), w.sha256(), w.n)
 }
 
-// unnamedPattern names temporary files until their SHA-256 is known.
-const unnamedPattern = "fresh-*"
+// unnamedPrefix begins the names of temporary files until their SHA-256 is known.
+const unnamedPrefix = "fresh-"
 
-// beginFetch makes the caller fetch sha, and returns the function that ends the fetch. If another caller fetches it
-// already, it returns a channel that is closed afterwards.
-func (c *Cache) beginFetch(sha string) (busy <-chan struct{}, leave func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ch, ok := c.fetching[sha]; ok {
-		return ch, nil
+// RoomForResults returns how many bytes of outputs one attempt may give to Keep. Most results are never used as inputs.
+// So they must neither replace all of the cache nor fill the disk.
+func (c *Cache) RoomForResults() int64 {
+	var disk unix.Statfs_t
+	if unix.Statfs(c.cfg.Dir, &disk) != nil {
+		return 0
 	}
-	ch := make(chan struct{})
-	c.fetching[sha] = ch
-	return nil, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.fetching, sha)
-		close(ch)
-	}
+	needed := min(c.cfg.MinFree, int64(disk.Blocks)*disk.Bsize/10) // a tenth of a small disk is enough for the agent
+	return min(c.cfg.MaxBytes, int64(disk.Bavail)*disk.Bsize-2*needed) / 2
 }
 
-func (c *Cache) get(ctx context.Context, sha string, size int64, fetch Fetch) (string, error) {
-	info, err := os.Stat(c.file(sha))
-	if err == nil && info.Size() == size {
-		now := time.Now() // evict sorts by the last use
-		if err := os.Chtimes(c.file(sha), now, now); err != nil {
-			return "", fmt.Errorf("use a cached input: %w", err)
-		}
-		return c.file(sha), nil
+// Keep copies a file of this site into the cache, unless it is there. It is stored by the SHA-256 that the copy has.
+func (c *Cache) Keep(ctx context.Context, sha string, size int64, r io.Reader) error {
+	if c.touch(sha, size) {
+		return nil
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("look for a cached input: %w", err)
-	}
-
-	resumed, err := c.fetch(ctx, sha, size, fetch)
-	if errors.Is(err, ErrMismatch) && resumed { // the first part on disk may be damaged: fetch the whole file once
-		_, err = c.fetch(ctx, sha, size, fetch)
-	}
-	if err != nil {
-		return "", err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := os.Rename(c.part(sha), c.file(sha)); err != nil {
-		return "", fmt.Errorf("keep a fetched input: %w", err)
-	}
-	return c.file(sha), c.evict(sha)
+	_, _, err := c.Add(func(w io.Writer) error {
+		_, err := io.CopyN(w, contextReader{ctx, r}, size)
+		return err
+	})
+	return err
 }
 
 // fetch completes the partial file and verifies it. resumed reports whether there was data of an earlier try.
@@ -185,7 +181,7 @@ func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) 
 	defer f.Close()
 
 	w := &verifier{f: f, sum: sha256.New(), size: size}
-	if w.n, err = io.Copy(w.sum, f); err != nil {
+	if w.n, err = io.Copy(w.sum, contextReader{ctx, f}); err != nil {
 		return false, fmt.Errorf("read a fetched input: %w", err)
 	}
 
@@ -195,18 +191,16 @@ func (c *Cache) fetch(ctx context.Context, sha string, size int64, fetch Fetch) 
 			if errors.Is(err, ErrMismatch) {
 				os.Remove(f.Name())
 			}
+			c.added(sha, w.n)
 			return resumed, err
 		}
 	}
 
-	if got := hex.EncodeToString(w.sum.Sum(nil)); w.n != size || got != sha {
+	if got := w.sha256(); w.n != size || got != sha {
 		os.Remove(f.Name())
 		return resumed, fmt.Errorf("%d bytes with SHA-256 %s, want %d with %s: %w", w.n, got, size, sha, ErrMismatch)
 	}
 
-	if err := f.Sync(); err != nil {
-		return resumed, fmt.Errorf("sync a fetched input: %w", err)
-	}
 	return resumed, nil
 }
 
@@ -228,61 +222,60 @@ func (v *verifier) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// evict deletes the least recently used files until the size is within MaxBytes, but never the file keep. The caller
-// holds mu.
-func (c *Cache) evict(keep string) error {
-	entries, err := os.ReadDir(c.fileDir())
-	if err != nil {
-		return fmt.Errorf("list the input cache: %w", err)
-	}
-	var total int64
-	var old []fs.FileInfo
-	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil {
-			continue // somebody has deleted it
-		}
-		total += info.Size()
-		if e.Name() != keep {
-			old = append(old, info)
-		}
-	}
-	slices.SortFunc(old, func(a, b fs.FileInfo) int {
-		return cmp.Or(a.ModTime().Compare(b.ModTime()), cmp.Compare(a.Name(), b.Name()))
-	})
-	for _, info := range old {
-		if total <= c.cfg.MaxBytes {
-			break
-		}
-		if err := os.Remove(c.file(info.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("evict a cached input: %w", err)
-		}
-		c.cfg.Logger.Info("evicted an input", "sha256", info.Name(), "bytes", info.Size())
-		total -= info.Size()
-	}
-	return nil
-}
+func (v *verifier) sha256() string { return hex.EncodeToString(v.sum.Sum(nil)) }
 
-// Place copies a cached file to dst, sets the mode to 0444, and closes dst. It fails with ErrNotCached if the file was
-// evicted meanwhile. After an error or a crash dst may be incomplete.
-func (c *Cache) Place(sha string, dst *os.File) error {
-	defer dst.Close()
+// Use opens a cached file and calls read, which must check it with CopyVerified. It fails with ErrNotCached if the file
+// was evicted meanwhile, or if it is damaged. A damaged file is deleted.
+func (c *Cache) Use(sha string, read func(*os.File) error) error {
 	if !ids.ValidSHA256(sha) {
 		return fmt.Errorf("%q: %w", sha, ErrNotCached)
 	}
-
-	src, err := os.Open(c.file(sha)) // an open file can be read after its eviction
+	f, err := os.Open(c.file(sha)) // an open file can be read after its eviction
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s: %w", sha, ErrNotCached)
 	}
 	if err != nil {
 		return fmt.Errorf("open a cached input: %w", err)
 	}
-	defer src.Close()
+	defer f.Close()
 
-	_, err = io.Copy(dst, src) // copy_file_range where the system has it
-	if err = errors.Join(err, dst.Chmod(0o444), dst.Close()); err != nil {
-		return fmt.Errorf("place an input: %w", err)
+	if err := read(f); !errors.Is(err, ErrMismatch) {
+		return err
 	}
-	return nil
+	if err := os.RemoveAll(f.Name()); err != nil {
+		return fmt.Errorf("delete a damaged input: %w", err)
+	}
+	return fmt.Errorf("%s was damaged: %w", sha, ErrNotCached)
+}
+
+// CopyVerified copies all of a file. It fails with ErrMismatch if the content does not have this SHA-256.
+func CopyVerified(ctx context.Context, dst io.Writer, src *os.File, sha string) error {
+	if f, ok := dst.(*os.File); ok && unix.IoctlFileClone(int(f.Fd()), int(src.Fd())) == nil {
+		dst = io.Discard // both files share their extents now
+	}
+	got, err := copyAndHash(ctx, dst, src)
+	if err == nil && got != sha {
+		return ErrMismatch
+	}
+	return err
+}
+
+// copyAndHash copies a file from its start, and returns its SHA-256.
+func copyAndHash(ctx context.Context, dst io.Writer, src *os.File) (string, error) {
+	sum := sha256.New()
+	_, err := io.Copy(io.MultiWriter(dst, sum), contextReader{ctx, io.NewSectionReader(src, 0, math.MaxInt64)})
+	return hex.EncodeToString(sum.Sum(nil)), err
+}
+
+// contextReader reads until a context ends.
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (r contextReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.r.Read(b)
 }

@@ -64,6 +64,11 @@ func create(t *testing.T, path string) *os.File {
 	return f
 }
 
+func place(c *Cache, sha string, dst *os.File) error {
+	defer dst.Close()
+	return c.Use(sha, func(src *os.File) error { return CopyVerified(context.Background(), dst, src, sha) })
+}
+
 func TestCacheFetchesOnce(t *testing.T) {
 	c := newCache(t, 1<<20)
 	b := bytes.Repeat([]byte("x"), 100_000)
@@ -71,9 +76,9 @@ func TestCacheFetchesOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 20 {
 		wg.Go(func() {
-			_, err := c.Get(t.Context(), sha(b), int64(len(b)), serve(b, &calls))
+			err := c.Get(t.Context(), sha(b), int64(len(b)), serve(b, &calls))
 			if err == nil {
-				err = c.Place(sha(b), create(t, filepath.Join(c.cfg.Dir, fmt.Sprint("copy", i))))
+				err = place(c, sha(b), create(t, filepath.Join(c.cfg.Dir, fmt.Sprint("copy", i))))
 			}
 			if err != nil {
 				t.Error(err)
@@ -114,10 +119,10 @@ func TestCacheResumesAndVerifies(t *testing.T) {
 		return err
 	}
 	for range 2 {
-		_, err := c.Get(t.Context(), sha(b), 10, half)
+		err := c.Get(t.Context(), sha(b), 10, half)
 		want(t, err, cut)
 	}
-	_, err := c.Get(t.Context(), sha(b), 10, half)
+	err := c.Get(t.Context(), sha(b), 10, half)
 	check(t, err)
 	if fmt.Sprint(from) != "[0 4 8]" {
 		t.Errorf("fetched from %v", from)
@@ -126,22 +131,22 @@ func TestCacheResumesAndVerifies(t *testing.T) {
 	var calls atomic.Int64
 	other := []byte("9876543210")
 	check(t, os.WriteFile(c.part(sha(other)), []byte("damaged"), 0o600))
-	_, err = c.Get(t.Context(), sha(other), 10, serve(other, &calls))
+	err = c.Get(t.Context(), sha(other), 10, serve(other, &calls))
 	check(t, err)
 	if calls.Load() != 2 {
 		t.Errorf("%d calls; want one more after the damaged part", calls.Load())
 	}
 	for _, bad := range [][]byte{[]byte("short"), []byte("much too long for it"), []byte("ten bytes!")} {
-		_, err := c.Get(t.Context(), sha([]byte("unknown.10")), 10, serve(bad, &calls))
+		err := c.Get(t.Context(), sha([]byte("unknown.10")), 10, serve(bad, &calls))
 		want(t, err, ErrMismatch)
 	}
 	if left, _ := os.ReadDir(c.partDir()); len(left) > 0 {
 		t.Errorf("parts left: %v", left)
 	}
-	_, err = c.Get(t.Context(), "../../etc/passwd", 10, half)
+	err = c.Get(t.Context(), "../../etc/passwd", 10, half)
 	want(t, err, ErrMismatch)
-	want(t, c.Place("../x", create(t, filepath.Join(t.TempDir(), "y"))), ErrNotCached)
-	_, err = c.Get(t.Context(), sha(nil), 0, serve(nil, &calls))
+	want(t, place(c, "../x", create(t, filepath.Join(t.TempDir(), "y"))), ErrNotCached)
+	err = c.Get(t.Context(), sha(nil), 0, serve(nil, &calls))
 	check(t, err)
 }
 
@@ -150,7 +155,7 @@ func TestCacheEvictsTheLeastRecentlyUsed(t *testing.T) {
 	var calls atomic.Int64
 	get := func(i byte) string {
 		b := bytes.Repeat([]byte{i}, 100)
-		_, err := c.Get(t.Context(), sha(b), 100, serve(b, &calls))
+		err := c.Get(t.Context(), sha(b), 100, serve(b, &calls))
 		check(t, err)
 		return sha(b)
 	}
@@ -163,16 +168,16 @@ func TestCacheEvictsTheLeastRecentlyUsed(t *testing.T) {
 	age(two, 2)
 	get(1) // used again
 	three := get(3)
-	want(t, c.Place(two, create(t, filepath.Join(t.TempDir(), "two"))), ErrNotCached)
-	check(t, c.Place(one, create(t, filepath.Join(t.TempDir(), "one"))))
-	check(t, c.Place(three, create(t, filepath.Join(t.TempDir(), "three"))))
+	want(t, place(c, two, create(t, filepath.Join(t.TempDir(), "two"))), ErrNotCached)
+	check(t, place(c, one, create(t, filepath.Join(t.TempDir(), "one"))))
+	check(t, place(c, three, create(t, filepath.Join(t.TempDir(), "three"))))
 
 	big := bytes.Repeat([]byte("b"), 1000) // larger than the cache: kept until something else comes
-	_, err := c.Get(t.Context(), sha(big), 1000, serve(big, &calls))
+	err := c.Get(t.Context(), sha(big), 1000, serve(big, &calls))
 	check(t, err)
-	check(t, c.Place(sha(big), create(t, filepath.Join(t.TempDir(), "big"))))
+	check(t, place(c, sha(big), create(t, filepath.Join(t.TempDir(), "big"))))
 	get(4)
-	want(t, c.Place(sha(big), create(t, filepath.Join(t.TempDir(), "big"))), ErrNotCached)
+	want(t, place(c, sha(big), create(t, filepath.Join(t.TempDir(), "big"))), ErrNotCached)
 }
 
 func TestCacheWaiterGivesUp(t *testing.T) {
@@ -181,7 +186,7 @@ func TestCacheWaiterGivesUp(t *testing.T) {
 	begun, finish := make(chan struct{}), make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_, err := c.Get(t.Context(), sha(b), 4, func(_ context.Context, w io.Writer, _ int64) error {
+		err := c.Get(t.Context(), sha(b), 4, func(_ context.Context, w io.Writer, _ int64) error {
 			close(begun)
 			<-finish
 			_, err := w.Write(b)
@@ -194,7 +199,7 @@ func TestCacheWaiterGivesUp(t *testing.T) {
 	<-begun
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := c.Get(ctx, sha(b), 4, nil)
+	err := c.Get(ctx, sha(b), 4, nil)
 	want(t, err, context.Canceled)
 	close(finish)
 	wg.Wait()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"time"
@@ -53,26 +54,29 @@ type Rules struct {
 	MaxBytes int64    // bytes
 }
 
-// Get writes the file at a URL to w, and returns the scheme of the URL that had it, after redirects. It fails with
-// ErrNotAllowed, ErrNoFile, ErrTooLarge or an error of w. After any other error, a later try may succeed. Errors have
-// no secret parts of the URL.
-func (d *Downloader) Get(ctx context.Context, address string, rules Rules, w io.Writer) (scheme string, err error) {
+// receiver handles a response. It must read body instead of the response's own.
+type receiver func(resp *http.Response, body io.Reader) error
+
+// request sends one GET request and follows its redirects. condition has the header fields that ask for less than the
+// whole file; without them, receive gets only responses with status 200. See Cache.Download for the errors.
+func (d *Downloader) request(
+	ctx context.Context, address string, rules Rules, condition http.Header, receive receiver,
+) error {
 	u, err := siteapi.ParseURL(address)
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrNoFile, err)
+		return fmt.Errorf("%w: %w", ErrNoFile, err)
 	}
 	if err := rules.check(u); err != nil {
-		return "", err
+		return err
 	}
 
-	scheme, err = d.get(ctx, u, rules, w)
-	if err != nil {
-		return "", fmt.Errorf("fetch %s: %w", prov.PublicURL(u.String()), err)
+	if err := d.get(ctx, u, rules, condition, receive); err != nil {
+		return fmt.Errorf("fetch %s: %w", prov.PublicURL(u.String()), err)
 	}
-	return scheme, nil
+	return nil
 }
 
-func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, w io.Writer) (scheme string, err error) {
+func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition http.Header, receive receiver) error {
 	idle := cmp.Or(d.Idle, defaultIdle)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -81,19 +85,20 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, w io.Writ
 
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return "", withoutURL(ctx, err)
+		return withoutURL(ctx, err)
 	}
+	maps.Copy(req.Header, condition)
 	req.Header.Set("User-Agent", cmp.Or(d.Agent, "consort-agent"))
 	req.Header.Set("Accept-Encoding", "identity") // the file itself, not compressed
 
 	client := &http.Client{Transport: &guardedTransport{rules, d.TLS}, CheckRedirect: rules.checkRedirect}
 	resp, err := client.Do(req)
 	if err != nil {
-		return "", withoutURL(ctx, err)
+		return withoutURL(ctx, err)
 	}
 	defer resp.Body.Close()
-	if err := checkResponse(resp, rules.MaxBytes); err != nil {
-		return "", err
+	if err := checkResponse(resp, rules.MaxBytes, condition != nil); err != nil {
+		return err
 	}
 
 	body := &rateReader{
@@ -101,14 +106,15 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, w io.Writ
 		minRate: cmp.Or(d.MinRate, defaultMinRate), window: cmp.Or(d.Window, defaultWindow),
 	}
 
-	n, err := io.Copy(w, io.LimitReader(body, rules.MaxBytes+1))
+	err = receive(resp, http.MaxBytesReader(nil, io.NopCloser(body), rules.MaxBytes))
+	var tooLarge *http.MaxBytesError
+	if errors.As(err, &tooLarge) {
+		return fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, rules.MaxBytes)
+	}
 	if err != nil {
-		return "", withoutURL(ctx, err)
+		return withoutURL(ctx, err)
 	}
-	if n > rules.MaxBytes {
-		return "", fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, rules.MaxBytes)
-	}
-	return resp.Request.URL.Scheme, nil
+	return nil
 }
 
 // withoutURL removes the URL that net/http puts in front of an error. It returns the cause if the context has ended.
@@ -124,10 +130,14 @@ func withoutURL(ctx context.Context, err error) error {
 }
 
 // checkResponse returns an error if a response does not have the file.
-func checkResponse(resp *http.Response, most int64) error {
+func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	switch code := resp.StatusCode; {
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code == http.StatusTooManyRequests, code >= 500:
 		return fmt.Errorf("the server answers %d %s", code, http.StatusText(code))
+	case code != http.StatusOK && isConditional && code < http.StatusBadRequest:
+		return nil
+	case code != http.StatusOK && isConditional:
+		return errOtherVersion // a plain request shows whether the condition or the file is the cause
 	case code != http.StatusOK:
 		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:

@@ -2,6 +2,7 @@ package staging
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +41,16 @@ func status(code int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
 }
 
+// copy writes the body of one plain request to w.
+func (d *Downloader) copy(ctx context.Context, address string, rules Rules, w io.Writer) (scheme string, err error) {
+	err = d.request(ctx, address, rules, nil, func(resp *http.Response, body io.Reader) error {
+		scheme = resp.Request.URL.Scheme
+		_, err := io.Copy(w, body)
+		return err
+	})
+	return scheme, err
+}
+
 func TestDownload(t *testing.T) {
 	var asked []*http.Request
 	base := web(t, map[string]http.HandlerFunc{
@@ -55,7 +66,7 @@ func TestDownload(t *testing.T) {
 	d := &Downloader{Agent: "consort-agent/1"}
 	for path, want := range map[string]string{"/file?n=1": "content of n=1", "/moved?signature=key": "content of n=2"} {
 		var got bytes.Buffer
-		scheme, err := d.Get(t.Context(), base+path, Rules{URLs: []string{base + "/"}, MaxBytes: 14}, &got)
+		scheme, err := d.copy(t.Context(), base+path, Rules{URLs: []string{base + "/"}, MaxBytes: 14}, &got)
 		if err != nil || got.String() != want || scheme != "http" {
 			t.Errorf("%s: %q by %s, %v", path, got.String(), scheme, err)
 		}
@@ -98,16 +109,16 @@ func TestMinRate(t *testing.T) {
 			"/file": text("content")})
 	d := &Downloader{MinRate: 100, Window: 200 * time.Millisecond, Idle: 150 * time.Millisecond}
 	rules := Rules{URLs: []string{base + "/"}, MaxBytes: 10000}
-	_, err := d.Get(t.Context(), base+"/drip", rules, io.Discard)
+	_, err := d.copy(t.Context(), base+"/drip", rules, io.Discard)
 	if !errors.Is(err, errSlow) || !strings.Contains(err.Error(), base+"/drip: ") ||
 		!strings.Contains(err.Error(), "bytes per second over 200ms, the minimum is 100") {
 		t.Errorf("got %v", err)
 	}
 	d.MinRate = 20
-	if _, err := d.Get(t.Context(), base+"/slow", rules, io.Discard); err != nil {
+	if _, err := d.copy(t.Context(), base+"/slow", rules, io.Discard); err != nil {
 		t.Errorf("a slow server: %v", err)
 	}
-	if _, err := d.Get(t.Context(), base+"/file", rules, slowWriter{400 * time.Millisecond}); err != nil {
+	if _, err := d.copy(t.Context(), base+"/file", rules, slowWriter{400 * time.Millisecond}); err != nil {
 		t.Errorf("a slow disk: %v", err)
 	}
 }
@@ -176,7 +187,7 @@ func TestDownloadFails(t *testing.T) {
 		"http://127.0.0.1:1/here/": ErrNotAllowed,
 	} {
 		var got bytes.Buffer
-		_, err := d.Get(t.Context(), address+"?token=key", rules, &got)
+		_, err := d.copy(t.Context(), address+"?token=key", rules, &got)
 		switch {
 		case err == nil || kind != nil && !errors.Is(err, kind):
 			t.Errorf("%s: %v", address, err)
@@ -197,11 +208,11 @@ func TestDownloadByTLS(t *testing.T) {
 	defer s.Close()
 	rules := Rules{URLs: []string{s.URL}, MaxBytes: 100}
 	var got bytes.Buffer
-	if _, err := new(Downloader).Get(t.Context(), s.URL, rules, &got); err == nil || got.Len() > 0 {
+	if _, err := new(Downloader).copy(t.Context(), s.URL, rules, &got); err == nil || got.Len() > 0 {
 		t.Errorf("an unknown certificate is accepted: %v", err)
 	}
 	d := &Downloader{TLS: s.Client().Transport.(*http.Transport).TLSClientConfig}
-	if scheme, err := d.Get(t.Context(), s.URL, rules, &got); err != nil || scheme != "https" ||
+	if scheme, err := d.copy(t.Context(), s.URL, rules, &got); err != nil || scheme != "https" ||
 		got.String() != "over TLS" {
 		t.Errorf("%q by %s, %v", got.String(), scheme, err)
 	}
@@ -220,7 +231,7 @@ func TestDownloadSlow(t *testing.T) {
 		}
 	}})
 	var got bytes.Buffer
-	if _, err := (&Downloader{Idle: idle}).Get(t.Context(), base, Rules{URLs: []string{base}, MaxBytes: 100},
+	if _, err := (&Downloader{Idle: idle}).copy(t.Context(), base, Rules{URLs: []string{base}, MaxBytes: 100},
 		&got); err != nil || got.Len() != 10 {
 		t.Errorf("%d bytes, %v", got.Len(), err)
 	}
@@ -239,13 +250,13 @@ func TestDownloadByProxy(t *testing.T) {
 	rules := Rules{URLs: []string{"http://*/"}, MaxBytes: 100}
 	var got bytes.Buffer
 	d := new(Downloader)
-	if _, err := d.Get(t.Context(), "http://archive.invalid/x", rules, &got); err != nil || got.String() != "by proxy" {
+	if _, err := d.copy(t.Context(), "http://archive.invalid/x", rules, &got); err != nil || got.String() != "by proxy" {
 		t.Errorf("%q, %v", got.String(), err)
 	}
 	if u := <-asked; u != "http://archive.invalid/x" {
 		t.Errorf("the proxy was asked for %s", u)
 	}
-	if _, err := d.Get(t.Context(), "http://10.1.2.3/x", rules, &got); !errors.Is(err, ErrNotAllowed) || len(asked) > 0 {
+	if _, err := d.copy(t.Context(), "http://10.1.2.3/x", rules, &got); !errors.Is(err, ErrNotAllowed) || len(asked) > 0 {
 		t.Errorf("a private address by proxy: %v", err)
 	}
 }
@@ -295,7 +306,7 @@ func TestCacheAdds(t *testing.T) {
 		}
 	}
 	dst := t.TempDir() + "/placed"
-	check(t, c.Place(sha(content), create(t, dst)))
+	check(t, place(c, sha(content), create(t, dst)))
 	failure := fmt.Errorf("cut: %w", &url.Error{})
 	if _, _, err := c.Add(func(w io.Writer) error { _, _ = w.Write(content); return failure }); !errors.Is(err, failure) {
 		t.Errorf("got %v", err)

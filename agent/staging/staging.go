@@ -1,6 +1,6 @@
 // Package staging transfers the files of attempts. Uploader sends outputs to a coordinator over SFTP, and resumes
 // after an interruption. Downloader fetches inputs by their URLs. Cache stores inputs by their SHA-256 and copies
-// them to working directories.
+// them to working directories. It also stores the versions of URLs, and the hashes of files in data folders.
 //
 // Package attempt decides what to send and when to seal and commit. It also provides the functions that call the
 // coordinators over HTTPS.

@@ -142,7 +142,8 @@ func (m *matcher) isInput(p string) bool {
 		return true
 	}
 	return slices.ContainsFunc(m.d.Inputs, func(in Input) bool {
-		return p == in.File || strings.HasSuffix(in.File, "/") && strings.HasPrefix(p, in.File)
+		return p == in.File || strings.HasSuffix(in.File, "/") && strings.HasPrefix(p, in.File) ||
+			in.Unpack && strings.HasPrefix(p, in.File+"/")
 	})
 }
 

@@ -329,6 +329,8 @@ func TestErrors(t *testing.T) {
 		{run("command=['x']\nscript='run.sh'"), `run.command: must contain {script}, because run.script is set`},
 		{run("command=['x']\nlauncher='slurm'"), `run.launcher: unknown value "slurm"; supported: mpi`},
 		{run("command=['x']\nstdin='{param.p}'"), `run.stdin: must be "{input.NAME}" with an input of one file`},
+		{run("command=['x']\nstdin='{input.z}'\n[[input]]\nname='z'\nunpack=true"),
+			"run.stdin: must not be an input with unpack, which is a folder"},
 		{run("command=['x']\nenvironment={PATH='x'}"),
 			`run.environment.PATH: is set by the agent; reserved names: PATH, HOME, TMPDIR, LC_ALL, TZ, SOURCE_DATE_EPOCH, CONSORT_*`},
 		{run("command=['x']\nenvironment={A='{param.p}'}"),

@@ -304,6 +304,8 @@ func (l *lint) checkStdin(d *Definition, s string) {
 	parts := l.parsePlaceholders("run.stdin", d, s)
 	if len(parts) != 1 || parts[0].kind != inputRef || d.canHaveMany(parts[0]) {
 		l.add("run.stdin", `must be "{input.NAME}" with an input of one file`)
+	} else if in := d.Input(parts[0].text); in != nil && in.Unpack {
+		l.add("run.stdin", "must not be an input with unpack, which is a folder")
 	}
 }
 

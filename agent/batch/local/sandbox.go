@@ -135,7 +135,7 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 }
 
 // attemptMounts returns the mounts of the attempt's folder. It is a single mount, so that a job can rename its
-// temporary files to outputs.
+// temporary files to outputs. The data folders of the job follow.
 func attemptMounts(spec batch.Spec) ([]string, error) {
 	var own Sandbox
 	for _, dir := range []string{filepath.Dir(spec.WorkDir), spec.Dir} {
@@ -154,6 +154,7 @@ func attemptMounts(spec batch.Spec) ([]string, error) {
 		}
 		own.mount("--ro-bind", []string{fixed})
 	}
+	own.mount("--ro-bind", slices.Clone(spec.DataFolders))
 	return own.mounts, nil
 }
 

@@ -1,0 +1,94 @@
+package attempt
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"consort/agent/jobfile"
+	"consort/agent/policy"
+	"consort/agent/staging"
+	"consort/shared/definition"
+	"consort/shared/prov"
+	"consort/shared/siteapi"
+)
+
+// openData opens an input in a data folder of the site. The file is nil if the input must be fetched.
+func (a *Attempt) openData(in *input) (f *os.File, folder string, err error) {
+	path, name, found := policy.FindData(in.permission.Data, in.URL)
+	if !found {
+		return nil, "", nil
+	}
+	root, err := staging.OpenDataFolder(path, a.rt.Private)
+	if err == nil {
+		defer root.Close()
+		if f, err = staging.OpenData(root, name); err == nil {
+			return f, root.Name(), nil
+		}
+	}
+
+	a.logger.Warn("cannot use a file of a data folder", "folder", path, "name", name, "error", err)
+	if u, err := siteapi.ParseURL(in.URL); err == nil && siteapi.URLAllowed(in.permission.URLs, u) {
+		return nil, "", nil
+	}
+	problem := "cannot use its data folder for"
+	if errors.Is(err, staging.ErrNoData) {
+		problem = "has no file for"
+	}
+	// Another site may have the file, or may fetch it.
+	return nil, "", failf(definition.ClassSiteTransient, "input %s: site %s %s %s, and may not fetch it",
+		in.Name, a.rt.Site, problem, prov.PublicURL(in.URL))
+}
+
+// placeData gives the job a file of a data folder.
+func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder string) error {
+	info, err := f.Stat()
+	if err != nil {
+		return preparationFailure(err)
+	}
+	if most := int64(in.def.MaxSize); most > 0 && info.Size() > most {
+		return failf(definition.ClassUser, "input %s: the file has %d bytes; the limit is %d", in.Name, info.Size(), most)
+	}
+
+	in.transfer.SHA256, in.transfer.Bytes, err = a.rt.Cache.HashData(ctx, f)
+	if err != nil {
+		return placeFailure(ctx, in, err)
+	}
+	in.transfer.Protocol, in.transfer.End = "file", now()
+
+	switch {
+	case in.def.Unpack:
+		err = a.unpackInput(ctx, in, f)
+	case !a.rt.Sandboxed && staging.CanChange(f.Name()):
+		// Through a link, a code that updates its input would change the site's file.
+		err = a.copyInput(ctx, in, f)
+	default:
+		in.dataFolder = folder
+		err = jobfile.Link(string(a.dir), in.path, f.Name())
+	}
+	return placeFailure(ctx, in, err)
+}
+
+// maxKeptResults is how many outputs of one attempt are put into the cache.
+const maxKeptResults = 1000
+
+// keepResults copies outputs to the cache, for jobs that have them as inputs. It is called before the commit, because
+// such a job can arrive right after it. The attempt does not depend on its success.
+func (a *Attempt) keepResults(ctx context.Context, files []siteapi.ManifestFile) {
+	room := a.rt.Cache.RoomForResults()
+	for _, m := range files[:min(len(files), maxKeptResults)] {
+		if m.Size > room {
+			continue
+		}
+		room -= m.Size
+		f, _, err := a.dir.open(filepath.Join(a.dir.work(), m.Path))
+		if err == nil {
+			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
+		}
+		if err != nil {
+			a.logger.Info("cannot keep the outputs in the cache", "error", err)
+			return
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package policy
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"consort/shared/siteapi"
+)
+
+// Data is a data folder: a folder of this site with the files that users name by URLs.
+type Data struct {
+	URL  string `toml:"url"`  // see siteapi.ParseDataURL
+	Path string `toml:"path"` // absolute, and the same on the compute nodes
+}
+
+// FindData returns the data folder for a URL, and the name that the file has there if it exists. Among several
+// folders, the one with the longest URL is used.
+func FindData(all []Data, address string) (folder, name string, found bool) {
+	u, err := siteapi.ParseURL(address)
+	if err != nil {
+		return "", "", false
+	}
+	for _, d := range all {
+		pattern, err := siteapi.ParseDataURL(d.URL)
+		if err != nil {
+			continue
+		}
+		if rest, ok := pattern.FileName(u); ok && (!found || len(rest) < len(name)) {
+			folder, name, found = d.Path, rest, true
+		}
+	}
+	return folder, name, found
+}
+
+// DataURLs returns the URLs of the data folders.
+func (p *Policy) DataURLs() (urls []string) {
+	for _, d := range p.Data {
+		urls = append(urls, d.URL)
+	}
+	return urls
+}
+
+func dataProblems(data []Data) []problem {
+	if len(data) > siteapi.MaxURLPatterns {
+		return []problem{{"data", fmt.Sprintf("there are %d folders; the limit is %d", len(data), siteapi.MaxURLPatterns)}}
+	}
+	var all []problem
+	seen := map[siteapi.URLPattern]bool{}
+	for i, d := range data {
+		key := fmt.Sprintf("data[%d].", i)
+		pattern, err := siteapi.ParseDataURL(d.URL)
+		if err != nil {
+			all = append(all, problem{key + "url", err.Error()})
+		} else if seen[pattern] {
+			all = append(all, problem{key + "url", fmt.Sprintf("%q is a duplicate", d.URL)})
+		}
+		seen[pattern] = true
+
+		// Colons and commas separate the mounts of containers.
+		if !filepath.IsAbs(d.Path) || strings.ContainsAny(d.Path, ":,\x00") {
+			all = append(all, problem{key + "path", fmt.Sprintf("%q is not an absolute path without colons and commas", d.Path)})
+		}
+	}
+	return all
+}

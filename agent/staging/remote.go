@@ -1,0 +1,311 @@
+package staging
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"net/http"
+	"os"
+	"reflect"
+	"strings"
+	"time"
+
+	"consort/shared/retry"
+)
+
+// Download is a file from a URL that is in the cache.
+type Download struct {
+	SHA256 string
+	Size   int64
+	Scheme string // of the URL that had the file, after redirects
+}
+
+// outcome is how a download has ended.
+type outcome struct {
+	begun time.Time
+	rules Rules
+	file  Download
+	err   error
+}
+
+// Download brings the present file at a URL into the cache. It always asks the server, but fetches only what the cache
+// does not have. Concurrent callers share a request that began after their calls.
+//
+// It fails with ErrNotAllowed, ErrNoFile, ErrTooLarge or ErrDisk. After any other error, a later try may succeed.
+// Errors have no secret parts of the URL.
+func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rules Rules) (Download, error) {
+	called, key := time.Now(), noteKey(address)
+	l, unlock, err := c.locks.lock(ctx, key)
+	if err != nil {
+		return Download{}, err
+	}
+	defer unlock()
+	if o := l.last; o != nil && o.begun.After(called) && reflect.DeepEqual(o.rules, rules) {
+		return o.file, o.err
+	}
+
+	o := &outcome{begun: time.Now(), rules: rules}
+	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules}
+	o.err = r.fetch(ctx)
+	o.file = Download{SHA256: r.note.SHA256, Size: r.note.Bytes, Scheme: r.scheme}
+	if ctx.Err() == nil && !r.note.Version.Private {
+		l.last = o
+	}
+	return o.file, o.err
+}
+
+// remoteNote is the note about a URL: which bytes of which version the cache has.
+type remoteNote struct {
+	Version  remoteVersion
+	Digest   string // that the server named; see digestOf
+	Bytes    int64
+	SHA256   string // of these bytes
+	Complete bool   // false: they are in a partial file
+}
+
+// remoteFile is one download. Its user holds the lock of the key.
+type remoteFile struct {
+	cache        *Cache
+	downloader   *Downloader
+	address, key string
+	rules        Rules
+
+	note   remoteNote
+	part   *verifier
+	scheme string
+}
+
+const (
+	// maxResumes is how often a download is resumed that gets less than noteInterval further.
+	maxResumes = 5
+	// noteInterval is the number of bytes after which the progress is stored, for the case that the agent is killed.
+	noteInterval = 16 << 20
+)
+
+// errOtherVersion means that the server did not confirm what the cache has, and did not send the whole file either.
+var errOtherVersion = errors.New("the file has changed")
+
+func (r *remoteFile) fetch(ctx context.Context) error {
+	f, err := os.OpenFile(r.cache.part(r.key), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return diskError(err)
+	}
+	defer f.Close()
+	r.part = &verifier{f: f, sum: sha256.New(), size: math.MaxInt64}
+	if err := r.load(ctx); err != nil {
+		return err
+	}
+
+	err = r.requestUntilComplete(ctx)
+	if r.canResume() && !endsDownload(err) {
+		r.cache.added(r.key, r.note.Bytes)
+	} else {
+		os.Remove(f.Name()) // a complete file has another name already
+	}
+	return err
+}
+
+// load finds out what the cache has of the file, and verifies a partial file.
+func (r *remoteFile) load(ctx context.Context) error {
+	switch {
+	case !r.cache.readNote(r.key, &r.note) || !r.note.Version.isIdentified():
+	case max(r.note.Bytes, r.note.Version.Size) > r.rules.MaxBytes:
+	case r.note.Complete:
+		if r.cache.touch(r.note.SHA256, r.note.Bytes) {
+			return nil
+		}
+	default:
+		n, err := io.CopyN(r.part.sum, contextReader{ctx, r.part.f}, r.note.Bytes)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if r.part.n = n; err == nil && r.part.sha256() == r.note.SHA256 {
+			return diskError(r.part.f.Truncate(n))
+		}
+	}
+	return r.reset()
+}
+
+// reset forgets what the cache has of the file.
+func (r *remoteFile) reset() error {
+	r.note, r.part.n = remoteNote{}, 0
+	r.part.sum.Reset()
+	return diskError(r.part.f.Truncate(0))
+}
+
+func (r *remoteFile) canResume() bool {
+	return !r.note.Complete && r.note.Bytes > 0 && r.note.Version.isIdentified()
+}
+
+// endsDownload reports whether a download must not be resumed after an error.
+func endsDownload(err error) bool {
+	return errors.Is(err, ErrNotAllowed) || errors.Is(err, ErrNoFile) || errors.Is(err, ErrTooLarge) ||
+		errors.Is(err, ErrDisk) || errors.Is(err, ErrMismatch)
+}
+
+func (r *remoteFile) requestUntilComplete(ctx context.Context) error {
+	var pause retry.Backoff
+	for resumes, reached := 0, r.part.n; ; resumes++ {
+		err := r.request(ctx)
+		if r.part.n >= reached+noteInterval {
+			resumes, reached = 0, r.part.n
+			pause.Reset()
+		}
+		if !r.canResume() || endsDownload(err) || errors.Is(err, errSlow) || resumes == maxResumes ||
+			pause.Wait(ctx, 0) != nil {
+			return err
+		}
+	}
+}
+
+// request asks for what is missing. If the file has changed, it asks for all of it.
+func (r *remoteFile) request(ctx context.Context) error {
+	err := r.downloader.request(ctx, r.address, r.rules, r.header(), r.receive)
+	if !errors.Is(err, errOtherVersion) {
+		return err
+	}
+	if err := r.reset(); err != nil {
+		return err
+	}
+	return r.downloader.request(ctx, r.address, r.rules, nil, r.receive)
+}
+
+// header returns the header fields that keep the server from sending what the cache has.
+func (r *remoteFile) header() http.Header {
+	switch {
+	case r.canResume():
+		return http.Header{"Range": {fmt.Sprintf("bytes=%d-", r.note.Bytes)}}
+	case !r.note.Complete:
+		return nil
+	case r.note.Version.ETag != "":
+		return http.Header{"If-None-Match": {r.note.Version.ETag}}
+	}
+	// If-Modified-Since would miss a file that was replaced with an older one.
+	return http.Header{"Range": {"bytes=0-0"}}
+}
+
+func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
+	r.scheme = resp.Request.URL.Scheme
+	version, offset := versionOf(resp)
+	known := r.note.Version
+	switch code := resp.StatusCode; {
+	case r.note.Complete && version == known:
+		return nil
+	case r.note.Complete && code == http.StatusNotModified && version.Source == known.Source:
+		return nil
+	case code == http.StatusPartialContent && version == known && offset == r.note.Bytes:
+		return r.store(body)
+	case code != http.StatusOK:
+		return errOtherVersion
+	}
+
+	if err := r.reset(); err != nil {
+		return err
+	}
+	r.note.Version, r.note.Digest = version, digestOf(resp.Header)
+	return r.store(body)
+}
+
+// store adds the rest of the file to the partial file.
+func (r *remoteFile) store(body io.Reader) error {
+	for {
+		n, err := io.Copy(r.part, io.LimitReader(body, noteInterval))
+		r.note.Bytes, r.note.SHA256 = r.part.n, r.part.sha256()
+		r.cache.writeNote(r.key, r.note)
+		var disk *fs.PathError
+		switch {
+		case errors.As(err, &disk):
+			return diskError(err)
+		case err != nil:
+			return err
+		case n < noteInterval:
+			return r.complete()
+		}
+	}
+}
+
+// complete verifies the partial file, and stores it by its SHA-256.
+func (r *remoteFile) complete() error {
+	switch size := r.note.Version.Size; {
+	case r.note.Bytes < size:
+		return io.ErrUnexpectedEOF
+	case size >= 0 && r.note.Bytes > size,
+		r.note.Digest != "" && r.note.Digest != base64.StdEncoding.EncodeToString(r.part.sum.Sum(nil)):
+		return ErrMismatch
+	}
+	if err := r.cache.store(r.part.f.Name(), r.note.SHA256, r.note.Bytes); err != nil {
+		return diskError(err)
+	}
+	r.note.Complete = true
+	r.cache.writeNote(r.key, r.note)
+	return nil
+}
+
+func diskError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", ErrDisk, err)
+}
+
+// remoteVersion is what a server says about the version of a file.
+type remoteVersion struct {
+	Source         string // key of the URL after redirects; files at different URLs can have the same ETag
+	ETag, Modified string // only if they are strong validators (RFC 9110, section 8.8)
+	Size           int64  // bytes; -1: not known
+	Private        bool   // the server forbids using the response for other requests
+}
+
+// isIdentified reports whether an equal version has the same bytes.
+func (v remoteVersion) isIdentified() bool { return !v.Private && (v.ETag != "" || v.Modified != "") }
+
+// maxValidator is the greatest length in bytes of a header field that is stored in a note.
+const maxValidator = 500
+
+// versionOf returns the version of the file in a response, and the offset of the body in it; -1 if that is not known.
+func versionOf(resp *http.Response) (v remoteVersion, offset int64) {
+	h := resp.Header
+	control := strings.ToLower(strings.Join(h.Values("Cache-Control"), ","))
+	v = remoteVersion{
+		Source: noteKey(resp.Request.URL.String()), Size: resp.ContentLength,
+		Private: strings.Contains(control, "no-store") || strings.Contains(control, "private"),
+	}
+	if tag := h.Get("ETag"); !strings.HasPrefix(tag, "W/") && len(tag) <= maxValidator {
+		v.ETag = tag
+	}
+
+	// A file that has just changed can change again within the same second. Many servers make the ETag from that time.
+	if modified, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
+		date, err := http.ParseTime(h.Get("Date"))
+		switch age := date.Sub(modified); {
+		case err == nil && age > timeResolution:
+			v.Modified = modified.UTC().Format(time.RFC3339)
+		case err == nil && age == 0:
+			v.ETag = ""
+		}
+	}
+
+	if resp.StatusCode == http.StatusPartialContent {
+		var last int64
+		_, err := fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &offset, &last, &v.Size)
+		if err != nil || offset < 0 || offset >= v.Size {
+			v.Size, offset = -1, -1
+		}
+	}
+	return v, offset
+}
+
+// digestOf returns the SHA-256 in base64 that a server names for the file (RFC 9530), or "".
+func digestOf(h http.Header) string {
+	_, rest, _ := strings.Cut(strings.Join(h.Values("Repr-Digest"), ","), "sha-256=:")
+	digest, _, _ := strings.Cut(rest, ":")
+	if len(digest) != base64.StdEncoding.EncodedLen(sha256.Size) {
+		return ""
+	}
+	return digest
+}
