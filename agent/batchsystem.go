@@ -86,7 +86,9 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 	if len(a.cfg.Batch.MPI) > 0 {
 		a.rt.Wrapper.MPI = a.cfg.Batch.MPI
 	}
-	a.batch = batch.NewTracker(batch.TrackerConfig{System: system, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger})
+	a.batch = batch.NewTracker(batch.TrackerConfig{
+		System: system, Work: a.rt.Dir, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
+	})
 	return nil
 }
 

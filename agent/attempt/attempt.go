@@ -309,6 +309,7 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	}
 	switch stage {
 	case journal.Leased:
+		defer a.rt.Batch.Expect()()
 		return a.prepareAndConfirm(ctx)
 	case journal.Adopting:
 		return a.findLostAttempt(ctx)

@@ -270,7 +270,7 @@ type ArraySubmitter interface {
 	IndexVariable() string
 
 	// SubmitArray submits size members, at least 2, and returns their ids in the order of the indexes. It takes all or
-	// none. Errors are those of a Result. After ErrRejected and ErrBusy, the Tracker submits the jobs one by one.
+	// none. Errors are those of a Result. After a refusal, the Tracker tries single jobs and smaller arrays.
 	//
 	// spec is used like that of a single job. Name is the name of the array. Resources and limits are those of each
 	// member. Dir is a folder of the array. Wrapper is a script there, which runs the wrapper of the member that

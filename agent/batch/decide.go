@@ -21,6 +21,7 @@ type evidence struct {
 	record    Record   // in the accounting
 	cancelled bool     // the agent has requested the end of the job
 	requeued  bool     // the job waits in the queue again, although its wrapper had started before
+	removed   bool     // it waited in an array, and then the queue listed only other members
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
 	exitFor time.Duration // from when the file exit was found to the queue's last answer
@@ -42,6 +43,7 @@ type evidence struct {
 //	  the agent wanted that               | ended for the agent's reason
 //	  it never started                    | ended as the queue or the accounting say
 //	  somebody else cancelled it          | ended; the file exit would hardly say more, so the wait for it is short
+//	  it left an array while it waited    | wait for the file started; without it, somebody else cancelled the job
 //	  otherwise                           | wait for the file exit, then as the queue or the accounting say
 //	  none of them knows                  | ended for an unknown reason, after maxMissing
 func decide(e evidence) Verdict {
@@ -65,6 +67,10 @@ func decide(e evidence) Verdict {
 	switch {
 	case cause != "" && (neverStarted || e.goneFor >= fileDelay):
 		return e.ended(cause, reason)
+	case e.removed && neverStarted && e.goneFor < fileDelay:
+		return e.alive()
+	case e.removed && neverStarted:
+		return e.ended(Cancelled, "")
 	case e.goneFor >= e.maxMissing:
 		return e.ended(Unknown, "the batch system does not list the job any more")
 	}
@@ -73,6 +79,14 @@ func decide(e evidence) Verdict {
 	v.State = Ending
 	return v
 }
+
+// noteRemoval is called with each answer of the queue, before status is replaced. If a person cancels a waiting member of
+// an array, Slurm keeps no trace of it, not even in the accounting.
+func (e *evidence) noteRemoval(isListed, isArrayListed bool) {
+	e.removed = !isListed && (e.removed || e.status.Index > 0 && e.status.State.waits() && isArrayListed)
+}
+
+func (s State) waits() bool { return s == Queued || s == Held || s == Stuck }
 
 // byExitFile returns how the wrapper says that the code ended. Outputs are complete then.
 func (e evidence) byExitFile() Verdict {
@@ -110,7 +124,7 @@ func (e evidence) alive() Verdict {
 	if s.State == "" {
 		s.State = Queued
 	}
-	if e.started.isComplete() && !e.requeued && (s.State == Queued || s.State == Held || s.State == Stuck) {
+	if e.started.isComplete() && !e.requeued && s.State.waits() {
 		s.State, s.Reason = Running, "" // the queue's answer is older than the start
 	}
 	if e.started.isComplete() {

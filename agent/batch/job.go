@@ -52,7 +52,7 @@ func (t *Tracker) Follow(spec Spec, ref Ref, onChange func()) *Job {
 		tracker: t, spec: spec, onChange: onChange, since: time.Now(),
 		cancelWait: retry.Backoff{First: 20 * time.Second, Max: 5 * time.Minute},
 	}
-	j.ref = Ref{ID: ref.ID, Name: spec.Name, Index: ref.Index, Submitted: ref.Submitted}
+	j.ref = Ref{ID: ref.ID, Name: spec.Name, Submitted: ref.Submitted}
 	j.submitted = ref.ID != ""
 	j.evidence.trusted = t.direct
 	j.evidence.queryGap, j.evidence.fileDelay, j.evidence.maxMissing = t.cfg.QueryGap, t.cfg.FileDelay, t.cfg.MaxMissing
@@ -127,7 +127,7 @@ func (j *Job) Find(ctx context.Context) (bool, error) {
 		}
 	}
 
-	records, err := t.system.History(ctx, []Ref{j.Ref()})
+	records, err := t.history(ctx, []Ref{j.Ref()})
 	if err != nil { // some sites have no accounting
 		t.cfg.Logger.Debug("cannot look for a job in the accounting", "name", j.spec.Name, "error", err)
 	}

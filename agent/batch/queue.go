@@ -142,9 +142,10 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	byName := make(map[string][]Status, len(list))
+	byName := t.byJob(list)
+	isListed := map[string]bool{}
 	for _, s := range list {
-		byName[s.Name] = append(byName[s.Name], s)
+		isListed[s.Name] = true
 	}
 
 	var unlisted []*Job
@@ -153,6 +154,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		if !j.submitted || j.submitting || begun.Before(j.since) {
 			continue // it may be too new for this list
 		}
+		j.evidence.noteRemoval(len(byName[name]) > 0, isListed[j.evidence.status.Name])
 		j.compare(byName[name], begun)
 		if j.evidence.status.State == "" {
 			unlisted = append(unlisted, j)
@@ -210,7 +212,7 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		}
 	}
 
-	waits := e.status.State == Queued || e.status.State == Held || e.status.State == Stuck
+	waits := e.status.State.waits()
 	if j.verdict.Record.Ended { // the batch system started it again, although its code has ended
 		if real >= 0 && waits {
 			j.duplicates = append(j.duplicates, e.status.Ref)
@@ -278,7 +280,7 @@ func (t *Tracker) queryAccounting(ctx context.Context) bool {
 	if len(refs) == 0 {
 		return false
 	}
-	records, err := t.system.History(ctx, refs)
+	records, err := t.history(ctx, refs)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {

@@ -24,6 +24,10 @@ var busyPause = failpoint.Shorten(time.Minute)
 type submission struct {
 	job    *Job
 	result chan Result // has the last result; an ErrBusy is not the final one
+
+	kind    kind
+	arrived time.Time
+	alone   bool // it must not be in an array
 }
 
 // Submit submits the job. While the batch system takes no jobs, Submit waits and calls waiting with the reason. After
@@ -35,9 +39,11 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 		return j.accept(t.system.Submit(ctx, []Spec{j.spec})[0])
 	}
 
-	s := &submission{job: j, result: make(chan Result, 1)}
+	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
+	// The adapter refuses a wrong job, but does not see the members of an array.
+	s.alone = t.arraySystem == nil || j.spec.Validate() != nil || CheckWrapper(j.spec.Wrapper) != nil
 	t.mu.Lock()
-	j.ref.Submitted = time.Now()
+	j.ref.Submitted, t.burst.last = s.arrived, time.Now()
 	t.submits = append(t.submits, s)
 	t.mu.Unlock()
 	defer t.dropSubmission(s)
@@ -82,14 +88,14 @@ type busyState struct {
 func (t *Tracker) sendSubmits(ctx context.Context) {
 	pause := time.Duration(0)
 	for retry.Sleep(ctx, pause) == nil {
-		next, left := t.nextSubmits()
+		next, isArray, left := t.nextSubmits()
 		if len(next) == 0 {
 			pause = 0
 			t.awaitSubmit(ctx, left)
 			continue
 		}
 		begun := time.Now()
-		t.submitAll(ctx, next)
+		t.submitAll(ctx, next, isArray)
 		pause = time.Since(begun)
 	}
 }
@@ -107,27 +113,34 @@ func (t *Tracker) awaitSubmit(ctx context.Context, limit time.Duration) {
 
 // nextSubmits returns the next jobs of one placement, for which the batch system takes jobs. If there are none, left is
 // the time until one of the others is to be tried again.
-func (t *Tracker) nextSubmits() (next []*submission, left time.Duration) {
+func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	var ready []*submission
 	left = busyPause
 	for _, s := range t.submits {
-		placement := s.job.spec.Placement.key()
-		if wait := time.Until(t.busy[placement].until); wait > 0 {
+		if wait := time.Until(t.busy[s.kind.placement].until); wait > 0 {
 			left = min(left, wait)
-			continue
+		} else if len(ready) == 0 || ready[0].kind.placement == s.kind.placement {
+			ready = append(ready, s)
 		}
-		if len(next) > 0 && next[0].job.spec.Placement.key() != placement || len(next) == submitBatch {
-			continue
-		}
-		next = append(next, s)
+	}
+	if len(ready) == 0 {
+		return nil, false, left
+	}
+	if wait := t.burst.wait(ready[0].arrived); wait > 0 && !ready[0].alone {
+		return nil, false, wait
+	}
+
+	next, isArray = t.group(ready)
+	for _, s := range next {
 		s.job.submitted, s.job.submitting = true, true
 	}
-	return next, left
+	return next, isArray, 0
 }
 
 // submitAll submits jobs of one placement, and passes the results to their callers.
-func (t *Tracker) submitAll(ctx context.Context, next []*submission) {
+func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray bool) {
 	if len(t.Capacity().Partitions) == 0 { // the longest wall time must be known
 		_ = t.queryCapacity(ctx) // without an answer, the submit fails, too
 	}
@@ -139,8 +152,12 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission) {
 	}
 
 	begun := time.Now()
-	results := t.system.Submit(ctx, specs)
-	t.submitShorter(ctx, specs, results)
+	var results []Result
+	if isArray {
+		results = t.submitArray(ctx, next, specs)
+	} else {
+		results = t.submitEach(ctx, specs)
+	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -152,20 +169,30 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission) {
 		}
 		t.deliver(next[i], r)
 	}
+	for _, s := range next[len(results):] { // the rest of a refused array
+		s.job.submitting, s.job.submitted = false, s.job.evidence.cancelled
+	}
 }
 
-// submitShorter submits refused jobs again, without time to save the outputs. A QoS or an account can have a limit of
-// its own, which Capacity does not know.
-func (t *Tracker) submitShorter(ctx context.Context, specs []Spec, results []Result) {
+// submitEach submits single jobs. It submits refused ones again, without time to save the outputs.
+func (t *Tracker) submitEach(ctx context.Context, specs []Spec) []Result {
+	results := t.system.Submit(ctx, specs)
 	for i, spec := range specs {
-		if errors.Is(results[i].Err, ErrRejected) && spec.RunLimit > 0 && spec.WallTime > spec.RunLimit {
+		if spec.mayBeTooLong(results[i].Err) {
 			spec.WallTime = spec.RunLimit
 			results[i] = t.system.Submit(ctx, []Spec{spec})[0]
 		}
 	}
+	return results
 }
 
-// shortenStuck does the same for jobs that the batch system has accepted but will never start.
+// mayBeTooLong reports whether the time to save the outputs may have caused the error of a submit. A QoS or an account
+// can have a limit of its own, which Capacity does not know.
+func (s Spec) mayBeTooLong(err error) bool {
+	return errors.Is(err, ErrRejected) && s.RunLimit > 0 && s.WallTime > s.RunLimit
+}
+
+// shortenStuck removes the time to save the outputs from jobs that the batch system has accepted but will never start.
 func (t *Tracker) shortenStuck(ctx context.Context) {
 	system, ok := t.system.(Shortener)
 	if !ok {

@@ -13,6 +13,7 @@ import (
 type TrackerConfig struct {
 	System System
 	Logger *slog.Logger // nil: nothing is logged
+	Work   string       // the work folder, which contains the folders of all jobs; empty: no arrays are submitted
 
 	// QueryGap is the shortest time between two queries of the queue, and between two of the accounting. After a slow
 	// answer, the pause is longer. 0: 10 s.
@@ -52,6 +53,8 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - queue.go: query queue and accounting, cancel jobs
 //   - files.go: look for the files of the wrappers in between
 //   - submit.go: submit jobs at a pace that the batch system can take
+//   - group.go: submit equal jobs as one native array; array.go has its files
+//   - members.go: find the members of arrays in queue and accounting
 //   - starts.go: notice that no job starts any more
 //   - capacity.go: what the batch system has, and whether it takes jobs
 //
@@ -62,6 +65,8 @@ type Tracker struct {
 	system System
 	direct bool // the system is a Notifier
 
+	arraySystem ArraySubmitter // nil: no arrays are submitted
+
 	queryWanted  chan struct{} // a value makes watchQueue work now
 	submitWanted chan struct{} // a value makes sendSubmits work now
 	recordWanted chan struct{} // a value makes watchAccounting work now
@@ -71,6 +76,10 @@ type Tracker struct {
 	submits  []*submission        // in the order of their arrival
 	busy     map[string]busyState // by placement; missing: it takes jobs
 	capacity Capacity
+
+	burst       burst
+	arrays      map[string][]member  // by the name of the array
+	arrayLimits map[string]sizeLimit // by placement
 
 	starts           starts
 	capacityProblem  string    // why the batch system does not say what it has; empty: it does
@@ -87,7 +96,12 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	t := &Tracker{
 		cfg: cfg, system: cfg.System, direct: direct, jobs: map[string]*Job{}, busy: map[string]busyState{},
 		queryWanted: make(chan struct{}, 1), submitWanted: make(chan struct{}, 1), recordWanted: make(chan struct{}, 1),
-		answered: make(chan struct{}),
+		answered: make(chan struct{}), burst: burst{preparing: map[*time.Time]bool{}},
+		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
+	}
+	if system, ok := cfg.System.(ArraySubmitter); ok && cfg.Work != "" {
+		t.arraySystem = system
+		t.loadArrays()
 	}
 	if direct { // it answers at once, and the first poll must not say that it has not answered yet
 		_ = t.queryCapacity(context.Background())
@@ -105,6 +119,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		wg.Go(func() { t.watchAccounting(ctx) })
 		wg.Go(func() { t.watchFiles(ctx) })
 		wg.Go(func() { t.sendSubmits(ctx) })
+		wg.Go(func() { t.sweepArrays(ctx) })
 	}
 }
 

@@ -20,6 +20,7 @@ local_tmp= # folder for temporary files on the node
 
 # Slurm's number of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:--}
+[ -z "${SLURM_ARRAY_JOB_ID:-}" ] || id=${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID
 
 # The process number is valid only until the next boot of the machine, so the boot's id is stored with it.
 boot=-
@@ -89,7 +90,7 @@ finish() {
 killed_for_memory() {
 	while IFS=: read -r _ kind group; do
 		case $group in
-		*/job_"$id"/*) ;;
+		*/job_"${SLURM_JOB_ID:--}"/*) ;;
 		*) continue ;;
 		esac
 		case $kind in

@@ -26,7 +26,7 @@ func TestSlurm(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() { w.program = buildAgent(t, "", "-tags", "failpoint") })
 	w.cluster = slurmtest.Start(t, slurmtest.Options{Nodes: 6, Cores: 16, Lines: []string{
-		"MessageTimeout=4", "MinJobAge=900", "SlurmdTimeout=10",
+		"MessageTimeout=4", "MinJobAge=900", "SlurmdTimeout=10", "MaxArraySize=5",
 	}})
 	wg.Wait()
 
@@ -45,6 +45,7 @@ func TestSlurm(t *testing.T) {
 		"another login node":         w.testLoginNode,
 		"full disk":                  w.testFullDisk,
 		"killed agent":               w.testKilledAgent,
+		"arrays":                     w.testArrays,
 	})
 	s.checkCalls(t, 7)
 	t.Run("frozen controller", s.testFrozenController)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
@@ -36,6 +38,7 @@ type slurmSite struct {
 	work   string // folder of the attempts
 	agent  *process
 	since  time.Time
+	owner  string // of all jobs; empty: each has another one, so that they form no arrays
 }
 
 // newSite enrols a site. The lines are added to the rule in its policy.
@@ -137,6 +140,7 @@ func (s *slurmSite) run(t *testing.T, script string, change func(*siteapi.Lease)
 	lease := s.Lease(agenttest.Code("echo started >> \"$1\"\n"+script),
 		siteapi.Parameter{Name: "mark", Values: []string{j.mark}})
 	lease.RunLimitSeconds = 600
+	lease.Owner = cmp.Or(s.owner, strings.ToLower(rand.Text()))
 	if change != nil {
 		change(&lease)
 	}
@@ -209,14 +213,18 @@ func (j *slurmJob) check(phase, message string, starts int) agenttest.Job {
 	if n := j.starts(); n != starts {
 		j.t.Errorf("the code was started %d times, not %d", n, starts)
 	}
-	j.checkBatchJobs(1)
+	if strings.Contains(job.Facts.BatchID, "_") { // a member of an array has no batch job with its own name
+		j.checkBatchJobs(0)
+	} else {
+		j.checkBatchJobs(1)
+	}
 	return job
 }
 
 // slurm runs a command of Slurm for the job, as an administrator.
 func (j *slurmJob) slurm(name string, args ...string) {
 	j.t.Helper()
-	j.site.world.cluster.For(j.t).Run(name, args...)
+	j.site.world.cluster.For(j.t).Run(append([]string{name}, args...)...)
 }
 
 // startNow ends the time for which the job had to wait in the queue.

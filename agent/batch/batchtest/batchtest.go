@@ -60,6 +60,8 @@ func Run(t *testing.T, make func(t *testing.T) Fixture) {
 		{"Restart", (*env).restart},
 		{"LostAnswer", (*env).lostAnswer},
 		{"Many", (*env).many},
+		{"Array", (*env).array},
+		{"ArrayQueued", (*env).arrayQueued},
 		{"RunLimit", (*env).runLimit},
 		{"SubmitTwice", (*env).submitTwice},
 		{"Find", (*env).findsAgain},

@@ -19,7 +19,7 @@ const (
 )
 
 // queueFormat: id, name, state, reason, node of the wrapper, start, time used without suspension.
-const queueFormat = recordMark + "%A" + fieldMark + "%j" + fieldMark + "%T" + fieldMark + "%r" + fieldMark +
+const queueFormat = recordMark + "%i" + fieldMark + "%j" + fieldMark + "%T" + fieldMark + "%r" + fieldMark +
 	"%B" + fieldMark + "%S" + fieldMark + "%M"
 
 // records splits the output of a command into records of n fields. It leaves out all others.
@@ -39,7 +39,7 @@ func parseQueue(out string) []batch.Status {
 		if !idPattern.MatchString(f[0]) || !batch.ValidName(f[1]) {
 			continue // not a job of an agent
 		}
-		st := batch.Status{Ref: batch.Ref{ID: f[0], Name: f[1]}, Reason: f[3]}
+		st := batch.Status{Ref: batch.Ref{ID: f[0], Name: f[1], Index: indexOf(f[0])}, Reason: f[3]}
 		st.State, st.Cause = state(f[2], f[3])
 		if st.Reason == "None" || st.Cause == batch.Cancelled && !stuckReason.MatchString(st.Reason) {
 			st.Reason = "" // that of a cancelled job is why it waited before
@@ -139,7 +139,7 @@ func endCause(cause batch.Cause, word, reason string) batch.Cause {
 }
 
 // historyFormat has the job's name last, because it can have any characters, also the separator.
-const historyFormat = "JobIDRaw,State,ExitCode,Start,End,NodeList,TotalCPU,MaxRSS,Reason,JobName"
+const historyFormat = "JobID,State,ExitCode,Start,End,NodeList,TotalCPU,MaxRSS,Reason,JobName"
 
 // entry is a job in the accounting. A job that was requeued has several.
 type entry struct {
@@ -207,7 +207,13 @@ func findRecords(list []entry, refs []batch.Ref, found map[batch.Ref]batch.Recor
 	}
 	for _, ref := range refs {
 		for _, r := range byName[ref.Name] {
-			if old, exists := found[ref]; (ref.ID == "" || ref.ID == r.ID) && (!exists || isBetter(r, old)) {
+			id, isSelected := selectMember(r.ID, ref.Index)
+			old, exists := found[ref]
+			if !isSelected || exists && id != r.ID { // the line for several members can be out of date
+				continue
+			}
+			r.ID = id
+			if (ref.ID == "" || ref.ID == r.ID) && (!exists || isBetter(r, old)) {
 				found[ref] = r
 			}
 		}

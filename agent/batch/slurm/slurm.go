@@ -3,6 +3,7 @@
 //
 //   - slurm.go: what the agent needs for each job
 //   - submit.go: the options of sbatch, and the meaning of its messages
+//   - array.go: job arrays and the ids of their members
 //   - parse.go: the output of squeue, sacct and sinfo
 //   - check.go: problems that an administrator can correct
 package slurm
@@ -27,13 +28,15 @@ type Config struct {
 type System struct{ runner program.Runner }
 
 var (
-	_ batch.System    = (*System)(nil)
-	_ batch.Shortener = (*System)(nil)
+	_ batch.System         = (*System)(nil)
+	_ batch.ArraySubmitter = (*System)(nil)
+	_ batch.Shortener      = (*System)(nil)
 )
 
 // New returns a System. It starts nothing; see Check.
 func New(cfg Config) *System {
-	env := append(program.Inherit("SLURM_CONF"), "SLURM_TIME_FORMAT=%s")
+	// Without SLURM_BITSTR_LEN, sacct shortens the list of the members of an array.
+	env := append(program.Inherit("SLURM_CONF"), "SLURM_TIME_FORMAT=%s", "SLURM_BITSTR_LEN=0")
 	if cfg.ConfFile != "" {
 		env = append(env, "SLURM_CONF="+cfg.ConfFile)
 	}
@@ -63,7 +66,8 @@ func (s *System) partitions(ctx context.Context) ([]partition, error) {
 
 // Queue returns the jobs of the agent's account. Slurm lists a job for some minutes after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.runner.Query(ctx, "squeue", "--me", "--noheader", "--states=all", "--format="+queueFormat)
+	out, err := s.runner.Query(ctx, "squeue", "--me", "--array", "--noheader", "--states=all",
+		"--format="+queueFormat)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +128,8 @@ func joinIDs(refs []batch.Ref) string {
 	for _, r := range refs {
 		ids = append(ids, r.ID)
 	}
-	return strings.Join(ids, ",")
+	slices.Sort(ids)
+	return strings.Join(slices.Compact(ids), ",")
 }
 
 // selectNames limits the time, because Slurm's database has no index of names.

@@ -19,6 +19,11 @@ func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result 
 }
 
 func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
+	return s.sbatch(ctx, spec)
+}
+
+// sbatch submits a job with further options, and returns its id.
+func (s *System) sbatch(ctx context.Context, spec batch.Spec, more ...string) (string, error) {
 	script, err := program.OpenWrapper(spec, func(p batch.Placement) error { return CheckOptions(p.Options) })
 	if err != nil {
 		return "", err
@@ -35,7 +40,8 @@ func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
 	// When Slurm takes no jobs at the moment, sbatch says "retrying", waits, and tries again for two minutes. It would
 	// block the agent for that time. The first wait is a second long, so no job is being submitted when it is stopped.
 	a := s.runner.Run(ctx, program.Command{
-		Name: "sbatch", Args: options(spec, wall), Env: []string{cores}, Stdin: script, IsSubmit: true, StopAt: "retrying",
+		Name: "sbatch", Args: append(options(spec, wall), more...), Env: []string{cores}, Stdin: script,
+		IsSubmit: true, StopAt: "retrying",
 	})
 	return submittedID(a.Out), submitError(a)
 }
@@ -56,7 +62,7 @@ func options(spec batch.Spec, wall string) []string {
 	// With --export=NONE, Slurm would run the user's login scripts, which can take seconds.
 	args = append(args, "--parsable", "--no-requeue", "--export=ALL")
 	add("job-name", spec.Name)
-	add("comment", comment(spec))
+	add("comment", comment(fmt.Sprintf("Consort job %s, attempt %d", spec.Job, spec.Epoch), spec.Owner))
 	add("chdir", spec.Dir)
 	add("output", strings.ReplaceAll(spec.Dir, "%", "%%")+"/"+batch.LogFile)
 	add("open-mode", "append")
@@ -78,10 +84,9 @@ func options(spec batch.Spec, wall string) []string {
 }
 
 // comment describes the job for people who look at the queue.
-func comment(spec batch.Spec) string {
-	text := fmt.Sprintf("Consort job %s, attempt %d", spec.Job, spec.Epoch)
-	if spec.Owner != "" {
-		text += ", for " + spec.Owner
+func comment(text, owner string) string {
+	if owner != "" {
+		text += ", for " + owner
 	}
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) || r == '|' {

@@ -1,0 +1,164 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"consort/shared/siteapi"
+)
+
+const (
+	// burstGap is the time without a new job after which a burst of jobs has ended.
+	burstGap = 500 * time.Millisecond
+	// maxBurstWait is how long a job waits for the end of its burst.
+	maxBurstWait = 5 * time.Second
+	// smallArraysTime is how long arrays stay smaller after the batch system has refused one.
+	smallArraysTime = 10 * time.Minute
+)
+
+// kind is what the members of an array have in common.
+type kind struct {
+	owner     string
+	resources siteapi.Resources
+	runLimit  time.Duration
+	placement string
+}
+
+func (s Spec) kind() kind { return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.key()} }
+
+// burst notices whether more jobs are about to be submitted.
+type burst struct {
+	preparing map[*time.Time]bool // since when each expected job is being prepared
+	last      time.Time           // when the last job was ready
+}
+
+// Expect announces a job that is being prepared, so that other jobs wait a moment and can form an array with it. The
+// caller must call done when the preparation has ended.
+func (t *Tracker) Expect() (done func()) {
+	since := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.burst.preparing[&since] = true
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.burst.preparing, &since)
+		t.burst.last = time.Now()
+	}
+}
+
+// wait returns how much longer a job waits for others. It does not wait for jobs with a long preparation.
+func (b *burst) wait(arrived time.Time) time.Duration {
+	left := burstGap - time.Since(b.last)
+	for since := range b.preparing {
+		if time.Since(*since) < maxBurstWait {
+			left = burstGap
+		}
+	}
+	return min(left, maxBurstWait-time.Since(arrived))
+}
+
+// sizeLimit is the greatest size of arrays for a while.
+type sizeLimit struct {
+	size  int
+	until time.Time
+}
+
+// group selects the next submit from jobs of one placement: an array with the first job, or the jobs that belong to no
+// array. The caller holds mu.
+func (t *Tracker) group(ready []*submission) (next []*submission, isArray bool) {
+	size := maxArray
+	if limit := t.arrayLimits[ready[0].kind.placement]; time.Now().Before(limit.until) {
+		size = limit.size
+	}
+	equal := map[kind][]*submission{}
+	for _, s := range ready {
+		if !s.alone && len(equal[s.kind]) < size {
+			equal[s.kind] = append(equal[s.kind], s)
+		}
+	}
+
+	isMember := func(s *submission) bool { return !s.alone && len(equal[s.kind]) > 1 }
+	if isMember(ready[0]) {
+		return equal[ready[0].kind], true
+	}
+	for _, s := range ready {
+		if !isMember(s) && len(next) < submitBatch {
+			next = append(next, s)
+		}
+	}
+	return next, false
+}
+
+// submitArray submits equal jobs as one array. If that is refused, the first job is submitted alone, which shows whether
+// the array was the reason. There may be only its result then, and the other jobs wait for the next submit.
+func (t *Tracker) submitArray(ctx context.Context, next []*submission, specs []Spec) []Result {
+	results := make([]Result, len(specs))
+	ids, err := t.tryArray(ctx, specs)
+	for i, id := range ids {
+		results[i].ID = id
+	}
+
+	if err != nil && !errors.Is(err, ErrAmbiguous) {
+		first := t.submitEach(ctx, specs[:1])
+		if !errors.Is(first[0].Err, ErrBusy) {
+			t.noteRefusal(next, err, first[0])
+			return first
+		}
+		err = first[0].Err
+	}
+	for i := range results {
+		results[i].Err = err
+	}
+	return results
+}
+
+// noteRefusal changes how the members of a refused array are submitted. first is the result of one of them alone.
+func (t *Tracker) noteRefusal(members []*submission, refusal error, first Result) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if errors.Is(first.Err, ErrRejected) { // each job gets an answer of its own
+		for _, s := range members {
+			s.alone = true
+		}
+		return
+	}
+	t.cfg.Logger.Info("cannot submit an array; trying smaller ones", "jobs", len(members), "error", refusal)
+	t.arrayLimits[members[0].kind.placement] = sizeLimit{len(members) / 2, time.Now().Add(smallArraysTime)}
+}
+
+// tryArray submits an array, if necessary without time to save the outputs, as submitEach does.
+func (t *Tracker) tryArray(ctx context.Context, specs []Spec) ([]string, error) {
+	ids, err := t.sendArray(ctx, specs, specs[0].WallTime)
+	if specs[0].mayBeTooLong(err) {
+		return t.sendArray(ctx, specs, specs[0].RunLimit)
+	}
+	return ids, err
+}
+
+// sendArray writes the files of an array and submits it.
+func (t *Tracker) sendArray(ctx context.Context, specs []Spec, wall time.Duration) ([]string, error) {
+	array, err := WriteArray(t.cfg.Work, t.arraySystem.IndexVariable(), specs)
+	if err != nil {
+		return nil, err
+	}
+	if len(t.membersOf(array.Name)) != len(specs) { // from now on, they are in memory
+		t.forgetArray(array.Name)
+		return nil, errIndex
+	}
+
+	array.WallTime = wall
+	ids, err := t.arraySystem.SubmitArray(ctx, array, len(specs))
+	switch {
+	case errors.Is(err, ErrRejected), errors.Is(err, ErrBusy):
+		t.forgetArray(array.Name) // Slurm can list a refused job as failed
+		return nil, err
+	case errors.Is(err, ErrAmbiguous):
+		return nil, err
+	case err != nil || len(ids) != len(specs):
+		return nil, errors.Join(fmt.Errorf("%w: %d ids for %d jobs", ErrAmbiguous, len(ids), len(specs)), err)
+	}
+	return ids, nil
+}
