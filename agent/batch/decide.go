@@ -134,9 +134,10 @@ func (e evidence) alive() Verdict {
 }
 
 // isExpected reports whether a job is gone because the agent wanted that. If the batch system has never listed it, a
-// second answer must confirm that.
+// second answer or the accounting must confirm that.
 func (e evidence) isExpected() bool {
-	return (e.cancelled || e.requeued || e.neverRuns != "") && (e.status.State == Ended || e.goneFor >= e.queryGap)
+	return (e.cancelled || e.requeued || e.neverRuns != "") &&
+		(e.status.State == Ended || e.record.Ended || e.goneFor >= e.queryGap)
 }
 
 // ownCause returns why the agent ended the job.
