@@ -10,6 +10,8 @@ import (
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
+	"consort/agent/batch/gridengine"
+	"consort/agent/batch/htcondor"
 	"consort/agent/batch/local"
 	"consort/agent/batch/slurm"
 	"consort/agent/status"
@@ -24,11 +26,15 @@ type batchSystem struct {
 	wrapper attempt.WrapperOptions
 	// checkPlacement returns an error if the batch system does not support what a rule of the policy sets.
 	checkPlacement func(batch.Placement) error
+	// oneNode is whether the adapter gives a job only one node of the cluster, and cannot start MPI programs.
+	oneNode bool
 }
 
 const (
-	systemLocal = "local"
-	systemSlurm = "slurm"
+	systemLocal      = "local"
+	systemSlurm      = "slurm"
+	systemHTCondor   = "htcondor"
+	systemGridEngine = "gridengine"
 )
 
 // batchSystems has the values of batch.system in agent.toml.
@@ -41,12 +47,35 @@ var batchSystems = map[string]batchSystem{
 		},
 		checkPlacement: func(p batch.Placement) error { return slurm.CheckOptions(p.Options) },
 	},
+	systemHTCondor: {
+		open:           func(*Agent, string, *closers) (batch.System, error) { return htcondor.New() },
+		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: htcondor.Variables},
+		checkPlacement: htcondor.CheckPlacement,
+		oneNode:        true,
+	},
+	systemGridEngine: {
+		open: func(a *Agent, _ string, _ *closers) (batch.System, error) {
+			return gridengine.New(a.cfg.Batch.ParallelEnvironment)
+		},
+		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: gridengine.Variables},
+		checkPlacement: gridengine.CheckPlacement,
+		oneNode:        true,
+	},
+}
+
+// typicalCommands has a command by which each batch system is found, in the order of the search. Several have a qsub.
+var typicalCommands = []struct{ command, system string }{
+	{"sbatch", systemSlurm},
+	{"condor_submit", systemHTCondor},
+	{"qconf", systemGridEngine},
 }
 
 // FindBatchSystem returns the name of the batch system whose commands are in PATH, or local.
 func FindBatchSystem() string {
-	if _, err := exec.LookPath("sbatch"); err == nil {
-		return systemSlurm
+	for _, c := range typicalCommands {
+		if _, err := exec.LookPath(c.command); err == nil {
+			return c.system
+		}
 	}
 	return systemLocal
 }
@@ -99,6 +128,9 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
 		ScratchBytes: roundDown(freeSpace(a.rt.Dir)), Features: []string{siteapi.FeatureUnpack},
+	}
+	if batchSystems[a.cfg.Batch.System].oneNode {
+		c.Nodes, c.GPUs = 1, part.NodeGPUs
 	}
 	if len(a.rt.Wrapper.MPI) > 0 {
 		c.Features = append(c.Features, siteapi.FeatureMPI)

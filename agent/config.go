@@ -50,6 +50,8 @@ type Batch struct {
 	Sandbox     string        // for local: SandboxAuto or SandboxNone; empty: SandboxAuto
 	QueryGap    time.Duration // shortest time between two queries of the batch system; 0: 10 s
 	MPI         []string      // command that starts a program once for each task; empty: the batch system's own
+
+	ParallelEnvironment string // for gridengine: gives a job several cores of one node; empty: smp
 }
 
 // Values of Batch.Sandbox.
@@ -85,6 +87,8 @@ type batchTable struct {
 	Sandbox  string          `toml:"sandbox,omitempty"`
 	QueryGap config.Duration `toml:"query_gap,omitempty"`
 	MPI      []string        `toml:"mpi,omitempty"`
+
+	ParallelEnvironment string `toml:"parallel_environment,omitempty"`
 }
 
 type sftpTable struct {
@@ -118,6 +122,7 @@ func LoadConfig(path string) (Config, error) {
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
+			ParallelEnvironment: f.Batch.ParallelEnvironment,
 		},
 	}
 
@@ -162,6 +167,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("batch.sandbox: unknown value %q; supported: %s, %s", c.Batch.Sandbox, SandboxAuto, SandboxNone)
 	case len(c.Batch.MPI) > 0 && strings.Contains(c.Batch.MPI[0], " "):
 		return fmt.Errorf("batch.mpi: %q is one argument; write each argument as a text of its own", c.Batch.MPI[0])
+	case len(c.Batch.MPI) > 0 && batchSystems[c.Batch.System].oneNode:
+		return fmt.Errorf("batch.mpi: the agent cannot start MPI programs with %s; leave the key out", c.Batch.System)
 	case len(c.SFTP) == 0:
 		return errors.New("sftp: missing; copy the table that the enrolment wrote")
 	}

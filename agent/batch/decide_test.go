@@ -92,6 +92,9 @@ func TestDecide(t *testing.T) {
 		{situation: "never possible", command: "sbatch -N 5, EnforcePartLimits=NO",
 			seen:  evidence{status: Status{State: Ended, Cause: Cancelled}, neverRuns: "PartitionNodeLimit"},
 			cause: NeverStarts},
+		{situation: "never possible, and the accounting has the agent's cancel", command: "condor_submit, error=/missing/log",
+			seen:  evidence{record: Record{Ended: true, Cause: Cancelled}, neverRuns: "Failed to open", goneFor: 1},
+			cause: NeverStarts},
 
 		{situation: "forgotten by the queue, known to the accounting", command: "sbatch, MinJobAge=5",
 			seen:  evidence{started: started, record: Record{Ended: true, Cause: NodeFailed, Start: began}},

@@ -40,6 +40,9 @@ const (
 	EpochVariable = "CONSORT_EPOCH"
 )
 
+// IDVariable is the environment variable in which an adapter can give the wrapper the id of its batch job.
+const IDVariable = "CONSORT_BATCH_ID"
+
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
 

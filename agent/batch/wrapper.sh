@@ -21,6 +21,7 @@ local_tmp= # folder for temporary files on the node
 # Slurm's number of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:--}
 [ -z "${SLURM_ARRAY_JOB_ID:-}" ] || id=${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID
+id=${CONSORT_BATCH_ID:-$id} # from the adapter of another batch system
 
 # The process number is valid only until the next boot of the machine, so the boot's id is stored with it.
 boot=-

@@ -42,7 +42,7 @@ Compare the printed fingerprint with the one that the coordinators show.`,
 				return err
 			}
 			if isAuto && done.System == "local" {
-				done.System += ": sbatch is not in PATH, so jobs will run on this machine"
+				done.System += ": no batch system is in PATH, so jobs will run on this machine"
 			}
 			printEnrolled(cmd, done)
 			return nil
@@ -55,7 +55,7 @@ Compare the printed fingerprint with the one that the coordinators show.`,
 	f.StringVar(&cfg.Dir, "dir", ".", "`FOLDER` for the three files")
 	f.StringVar(&cfg.Site, "site", "", "refuse a token that is for another site than `NAME`")
 	f.StringVar(&cfg.CAFile, "ca", "", "PEM `FILE` of the authority that signed the coordinators' certificates")
-	f.StringVar(&cfg.Batch.System, "batch", "auto", "batch `SYSTEM`: slurm, local, or auto: slurm if sbatch is found")
+	f.StringVar(&cfg.Batch.System, "batch", "auto", "batch `SYSTEM`, such as slurm or local; auto: the one in PATH")
 	f.StringVar(&cfg.Work, "work", "", "`FOLDER` for the files of jobs, which compute nodes must share (default: work)")
 	f.IntVar(&cfg.Batch.Slots, "slots", 0, "number of jobs here at the same time; 0: one for each core")
 	_ = cmd.MarkFlagRequired("server")

@@ -41,6 +41,10 @@ type Strict interface {
 	ShortLimit() time.Duration
 }
 
+// Forgetful is implemented by the Fixture of a batch system whose accounting has no record of a job that was cancelled
+// while it waited.
+type Forgetful interface{ ForgetsQueued() }
+
 // Run runs all tests. Each has its own Fixture, but they can belong to the same batch system. One job runs during all
 // other tests, until the end of its wall time.
 func Run(t *testing.T, make func(t *testing.T) Fixture) {
@@ -86,6 +90,12 @@ type job struct {
 // NewSpec prepares an attempt that runs a shell script on one core, in a new folder below dir.
 func NewSpec(t testing.TB, dir, script string) batch.Spec {
 	t.Helper()
+	return NewSpecWith(t, dir, batch.Variables{}, script)
+}
+
+// NewSpecWith is like NewSpec, but the script gets variables of the batch system.
+func NewSpecWith(t testing.TB, dir string, variables batch.Variables, script string) batch.Spec {
+	t.Helper()
 	job := ids.NewJob(time.Now())
 	dir = filepath.Join(dir, job)
 	work := filepath.Join(dir, "work")
@@ -95,6 +105,7 @@ func NewSpec(t testing.TB, dir, script string) batch.Spec {
 	wrapper, err := batch.WriteWrapper(dir, batch.Program{
 		Job: job, Epoch: 1, Args: []string{"/bin/sh", "-c", script}, Env: []string{"PATH=/usr/bin:/bin"},
 		WorkDir: work, Stdout: filepath.Join(dir, "stdout"), Stderr: filepath.Join(dir, "stderr"),
+		Variables: variables,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -313,7 +324,12 @@ func (e *env) cancelQueued() {
 	e.waitState(second.Name, batch.Queued)
 	e.cancel(second.ref)
 	e.cancel(first.ref)
-	for _, r := range e.ended(first, second) {
+	recorded := []job{first, second}
+	if _, forgets := e.Fixture.(Forgetful); forgets {
+		e.waitState(second.Name, "")
+		recorded = recorded[:1]
+	}
+	for _, r := range e.ended(recorded...) {
 		if r.Cause != batch.Cancelled {
 			e.Errorf("%+v", r)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/batch/program"
 )
 
 // squeue and sinfo print any text between fields. These two characters are in no job name that an agent uses.
@@ -213,23 +214,11 @@ func findRecords(list []entry, refs []batch.Ref, found map[batch.Ref]batch.Recor
 				continue
 			}
 			r.ID = id
-			if (ref.ID == "" || ref.ID == r.ID) && (!exists || isBetter(r, old)) {
+			if (ref.ID == "" || ref.ID == r.ID) && (!exists || program.IsBetter(r, old)) {
 				found[ref] = r
 			}
 		}
 	}
-}
-
-// isBetter reports whether r says more about a job than old, which has the same name. Of several runs of a job, the
-// last one counts. Of several jobs, the first one to start did the work: the wrapper starts a code only once.
-func isBetter(r, old batch.Record) bool {
-	switch {
-	case r.ID == old.ID:
-		return true
-	case old.Start.IsZero():
-		return !r.Start.IsZero() || !r.Ended
-	}
-	return !r.Start.IsZero() && r.Start.Before(old.Start)
 }
 
 // parseExit returns exit code and signal from sacct's CODE:SIGNAL. sacct subtracts 128 from codes above 127. So 139,

@@ -1,0 +1,156 @@
+package gridengine
+
+import (
+	"strings"
+	"testing"
+
+	"consort/agent/batch"
+	"consort/agent/batch/batchtest"
+	"consort/agent/batch/sitetest"
+)
+
+func newSystem(t *testing.T) *System {
+	t.Helper()
+	s, err := New("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func newSpec(t *testing.T, script string) batch.Spec {
+	return batchtest.NewSpec(t, t.TempDir(), script)
+}
+
+// startJob returns a job that runs until it is ended.
+func startJob(t *testing.T, s *System) batchtest.Tracked {
+	t.Helper()
+	j := batchtest.Track(t, s, newSpec(t, "echo up; exec sleep 600"))
+	j.Output("up")
+	return j
+}
+
+func TestConformance(t *testing.T) {
+	t.Parallel()
+	o := sitetest.Options{Settings: []string{"CPUS=16"}}
+	sitetest.AsAccount(t, sitetest.GridEngine, o, func(t *testing.T, _ *sitetest.Site) {
+		batchtest.Run(t, func(t *testing.T) batchtest.Fixture {
+			return fixture{batchtest.Stateless{Adapter: newSystem(t), Folder: t.TempDir()}}
+		})
+	})
+}
+
+func checkHealthy(t *testing.T, s *System) {
+	t.Helper()
+	for _, f := range s.Check(t.Context()) {
+		if f.Problem != "" {
+			t.Errorf("%+v", f)
+		}
+	}
+}
+
+func cannotStart(t *testing.T, s *System, _ *sitetest.Site) {
+	spec := newSpec(t, "true")
+	batchtest.BlockLog(t, spec)
+	if r := batchtest.Track(t, s, spec).WaitEnd(batch.NeverStarts); !strings.Contains(r.Reason, "open") {
+		t.Errorf("the reason is %q", r.Reason)
+	}
+}
+
+type fixture struct{ batchtest.Stateless }
+
+func (fixture) ForgetsQueued() {}
+
+// configure makes memory consumable, and adds a parallel environment that may spread a job over several nodes.
+const configure = `cd "$0" && qconf -sc | awk '$1 == "h_vmem" { $6 = "YES" } 1' >resources && qconf -Mc resources &&
+	qconf -mattr exechost complex_values h_vmem=8G localhost &&
+	qconf -sp smp | sed 's/smp/mpi/; s/pe_slots/fill_up/' >mpi && qconf -Ap mpi && qconf -aattr queue pe_list mpi main.q`
+
+func TestFaults(t *testing.T) {
+	t.Parallel()
+	o := sitetest.Options{Settings: []string{"CPUS=16"}}
+	sitetest.AsAccount(t, sitetest.GridEngine, o, func(t *testing.T, site *sitetest.Site) {
+		s := newSystem(t)
+		checkHealthy(t, s)
+		t.Run("Jobs", func(t *testing.T) {
+			for name, test := range map[string]func(*testing.T, *System, *sitetest.Site){
+				"Refused": refused, "CannotStart": cannotStart, "Deleted": deletedByAdministrator, "Directives": directives,
+			} {
+				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
+			}
+		})
+		site.Run("sh", "-c", configure, site.Dir)
+		t.Run("Resources", func(t *testing.T) { resources(t, s) })
+		t.Run("Disabled", func(t *testing.T) { disabled(t, s, site.For(t)) })
+		site.Kill(sitetest.GridEngine.Controller)
+		batchtest.Unavailable(t, s, "1")
+	})
+}
+
+func resources(t *testing.T, s *System) {
+	spec := batchtest.NewSpecWith(t, t.TempDir(), Variables, `echo "$QUEUE $PE $NSLOTS $(ulimit -v) KiB"`)
+	spec.Resources.Tasks, spec.Resources.Cores, spec.Resources.MemoryBytes = 2, 2, 1000<<20
+	spec.Owner, spec.Placement = "eve,\n=", batch.Placement{Partition: "main.q", Options: []string{"-l arch=lx*"}}
+	j := batchtest.Track(t, s, spec)
+	j.WaitEnd(batch.Exited)
+	if got := j.Output("KiB"); got != "main.q smp 4 1024000 KiB\n" {
+		t.Errorf("the code got %q", got)
+	}
+	if started, err := batch.ReadStarted(spec.Dir); err != nil || started.ID != j.Ref().ID {
+		t.Errorf("the wrapper of %s wrote %+v, %v", j.Ref().ID, started, err)
+	}
+
+	for parallel, cores := range map[string]int{"smp": 16, "mpi": 1, "missing": 1} {
+		other := newSystem(t)
+		other.parallel = parallel
+		if c, err := other.Capacity(t.Context()); err != nil || c.Partition("").NodeCores != cores {
+			t.Errorf("with %s: %+v, %v", parallel, c, err)
+		}
+		if cores == 1 {
+			batchtest.Refused(t, other, spec, batch.ErrRejected)
+		}
+	}
+}
+
+func refused(t *testing.T, s *System, _ *sitetest.Site) {
+	for _, change := range []func(*batch.Spec){
+		func(s *batch.Spec) { s.Resources.Nodes = 2 },
+		func(s *batch.Spec) { s.Resources.GPUs = 1 },
+		func(s *batch.Spec) { s.Placement.Partition = "missing.q" },
+		func(s *batch.Spec) { s.Placement.Account = "missing" },
+		func(s *batch.Spec) { s.Placement.Options = []string{"-l arch=vax"} },
+	} {
+		spec := newSpec(t, "true")
+		change(&spec)
+		batchtest.Refused(t, s, spec, batch.ErrRejected)
+	}
+}
+
+// directives checks that a parameter of a job cannot set options of qsub.
+func directives(t *testing.T, s *System, _ *sitetest.Site) {
+	batchtest.Track(t, s, newSpec(t, "true\n#$ -q missing.q\n-q missing.q\n")).WaitEnd(batch.Exited)
+}
+
+func deletedByAdministrator(t *testing.T, s *System, site *sitetest.Site) {
+	j := startJob(t, s)
+	site.Run("qdel", j.Ref().ID)
+	j.WaitEnd(batch.Cancelled)
+}
+
+// disabled lets a job wait for a queue in maintenance, reaches the limit on jobs, and cancels the job without a record.
+func disabled(t *testing.T, s *System, site *sitetest.Site) {
+	site.Run("qmod", "-d", "main.q")
+	if c, err := s.Capacity(t.Context()); err != nil || c.Partition("").Unavailable == "" {
+		t.Errorf("%+v, %v", c, err)
+	}
+	j := batchtest.Track(t, s, newSpec(t, "true"))
+	site.Run("qhold", j.Ref().ID)
+	j.WaitState(batch.Held)
+
+	site.Run("sh", "-c", `cd "$0" && qconf -sconf | sed 's/^max_u_jobs.*/max_u_jobs 1/' >global && qconf -Mconf global`,
+		site.Dir)
+	batchtest.Refused(t, s, newSpec(t, "true"), batch.ErrBusy)
+
+	j.Cancel()
+	j.WaitEnd(batch.Cancelled)
+}

@@ -1,0 +1,120 @@
+package htcondor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/agent/batch"
+)
+
+// slot is a part of a machine. One job can have all of it, but no more.
+type slot struct {
+	Machine                      string
+	TotalSlotCPUs, TotalSlotGPUs float64
+	TotalSlotMemory              float64 // MiB
+}
+
+// knownSlots is an earlier answer of the collector.
+type knownSlots struct {
+	slots []slot
+	time  time.Time
+}
+
+// slotsAge is how long an answer of the collector serves for submits.
+const slotsAge = time.Minute
+
+const noMachine = "no machine of the HTCondor pool has the FILESYSTEM_DOMAIN of the agent's machine"
+
+// targetPrefix marks an attribute of the machine in the requirements of a job. condor_status needs none.
+var targetPrefix = regexp.MustCompile(`(?i)\bTARGET\.`)
+
+// slots returns the slots that share the agent's files and meet requirements, whether they are free or not.
+func (s *System) slots(ctx context.Context, requirements string) ([]slot, error) {
+	domain, err := s.runner.Query(ctx, "condor_config_val", "FILESYSTEM_DOMAIN")
+	if err != nil {
+		return nil, err
+	}
+	constraint := fmt.Sprintf("DynamicSlot =!= true && FileSystemDomain == %q && %s",
+		strings.TrimSpace(domain), targetPrefix.ReplaceAllString(requirements, ""))
+	out, err := s.runner.Query(ctx, "condor_status", "-constraint", constraint, "-json", "-attributes", attributes[slot]())
+	if err != nil {
+		return nil, err
+	}
+	return parseAds[slot](out)
+}
+
+// Capacity returns the pool as one partition.
+func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
+	slots, err := s.slots(ctx, "true")
+	if err != nil {
+		return batch.Capacity{}, err
+	}
+	return batch.Capacity{Partitions: []batch.Partition{pool(slots)}}, nil
+}
+
+func pool(slots []slot) batch.Partition {
+	p := batch.Partition{Name: "pool"}
+	machines := map[string]bool{}
+	for _, s := range slots {
+		machines[s.Machine] = true
+		cores, gpus, memory := int(s.TotalSlotCPUs), int(s.TotalSlotGPUs), int64(s.TotalSlotMemory)<<20
+		p.Cores, p.GPUs, p.MemoryBytes = p.Cores+cores, p.GPUs+gpus, p.MemoryBytes+memory
+		p.NodeCores, p.NodeGPUs, p.NodeMemory = max(p.NodeCores, cores), max(p.NodeGPUs, gpus), max(p.NodeMemory, memory)
+	}
+	if p.Nodes = len(machines); p.Nodes == 0 {
+		p.Unavailable = noMachine
+	}
+	return p
+}
+
+// checkFit returns an error for a job that no slot could run. HTCondor would accept it, and let it wait for ever.
+func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
+	r, wanted := spec.Resources, requirements(spec.Placement)
+	fits := func(s slot) bool {
+		return int(s.TotalSlotCPUs) >= r.TotalCores() && int(s.TotalSlotGPUs) >= r.TotalGPUs() &&
+			int64(s.TotalSlotMemory) >= mebibytes(r.MemoryBytes)
+	}
+
+	s.mu.Lock()
+	known := s.known[wanted]
+	s.mu.Unlock()
+	if time.Since(known.time) < slotsAge && slices.ContainsFunc(known.slots, fits) {
+		return nil
+	}
+
+	slots, err := s.slots(ctx, wanted)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: %w", batch.ErrBusy, err)
+	case len(slots) == 0: // not the fault of this job
+		return fmt.Errorf("%w: %s and meets the requirements of the policy", batch.ErrBusy, noMachine)
+	case !slices.ContainsFunc(slots, fits):
+		return fmt.Errorf("%w: no machine has %d cores, %d GPUs and %d MiB of memory for one job",
+			batch.ErrRejected, r.TotalCores(), r.TotalGPUs(), mebibytes(r.MemoryBytes))
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known[wanted] = knownSlots{slots, time.Now()}
+	return nil
+}
+
+func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
+
+func (s *System) checkPool(ctx context.Context) batch.Finding {
+	slots, err := s.slots(ctx, "true")
+	if err != nil {
+		return batch.Finding{Subject: "HTCondor pool", Problem: err.Error(), Fix: "run condor_status as the agent's user"}
+	}
+	p := pool(slots)
+	f := batch.Finding{Subject: "HTCondor pool", Problem: p.Unavailable}
+	f.Detail = fmt.Sprintf("%d machines, %d cores, %d GPUs", p.Nodes, p.Cores, p.GPUs)
+	if f.Problem != "" {
+		f.Fix = "compare condor_config_val FILESYSTEM_DOMAIN with condor_status -af FileSystemDomain"
+	}
+	return f
+}

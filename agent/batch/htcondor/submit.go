@@ -1,0 +1,167 @@
+package htcondor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/agent/batch"
+	"consort/agent/batch/program"
+)
+
+// Submit submits jobs, one after the other.
+func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
+	return program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
+		ids, err := s.SubmitArray(ctx, spec, 1)
+		if err != nil {
+			return "", err
+		}
+		return ids[0], nil
+	})
+}
+
+const indexVariable = "CONSORT_ARRAY_INDEX"
+
+// IndexVariable returns the variable that has the index of a member.
+func (*System) IndexVariable() string { return indexVariable }
+
+var (
+	idLine = regexp.MustCompile(`(?m)^([0-9]+)\.0 - [0-9]+\.[0-9]+\s*$`) // the first and the last job
+
+	// noAnswer are messages after which HTCondor may have the job. If the schedd refuses a commit, a reason follows.
+	noAnswer = regexp.MustCompile(`(?i)connect|timed? ?out|CEDAR|find address|Failed to commit[^;]*$|` +
+		`Failed (to set|to queue|submission)`)
+	// notNow are messages for a job that HTCondor may take later.
+	notNow = regexp.MustCompile(`(?i)MAX_JOBS_|Failed to create (cluster|proc)|authenticat|disabled`)
+)
+
+// SubmitArray submits a cluster of jobs. One of the size 1 is a single job.
+func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]string, error) {
+	if err := checkSpec(spec); err != nil {
+		return nil, program.Reject(err)
+	}
+	if err := s.checkFit(ctx, spec); err != nil {
+		return nil, err
+	}
+
+	// With -disable, condor_submit opens none of the job's files. A code could have put links in their place.
+	a := s.runner.Run(ctx, program.Command{
+		Name: "condor_submit", Args: []string{"-terse", "-disable", "-"}, IsSubmit: true,
+		Stdin: strings.NewReader(description(spec, size)),
+	})
+	cluster := idLine.FindStringSubmatch(a.Out)
+	if cluster == nil {
+		return nil, a.SubmitError(noAnswer, notNow)
+	}
+	ids := make([]string, size)
+	for i := range ids {
+		ids[i] = fmt.Sprintf("%s.%d", cluster[1], i)
+	}
+	return ids, nil
+}
+
+// special are the characters that begin a macro, or end or continue a line, in a submit description.
+const special = "$\\\n\r\x00"
+
+func checkSpec(spec batch.Spec) error {
+	script, err := program.OpenWrapper(spec, CheckPlacement)
+	if err != nil {
+		return err
+	}
+	defer script.Close()
+
+	switch {
+	case spec.Resources.Nodes > 1:
+		return fmt.Errorf("it needs %d nodes; with HTCondor, a job has one", spec.Resources.Nodes)
+	case strings.ContainsAny(spec.Dir, special):
+		return fmt.Errorf("HTCondor cannot use the folder %q, which has one of the characters %q", spec.Dir, special)
+	}
+	return nil
+}
+
+// notInOwner are the characters that are replaced in the name of an owner.
+var notInOwner = regexp.MustCompile(`[^\pL\pN@._:/ -]`)
+
+// description returns the submit description. The last of two equal commands counts, so the policy's come first.
+func description(spec batch.Spec, size int) string {
+	lines := slices.Clone(spec.Placement.Options)
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if spec.Placement.Account != "" {
+		add("accounting_group = %s", spec.Placement.Account)
+	}
+
+	add("universe = vanilla\nshould_transfer_files = no\ntransfer_executable = false\nnotification = never")
+	add("executable = /bin/sh\narguments = %s", filepath.Base(spec.Wrapper))
+	add("initialdir = %s\nerror = %s", spec.Dir, batch.LogFile)
+	add("batch_name = %s\n+ConsortOwner = \"%s\"", spec.Name, notInOwner.ReplaceAllString(spec.Owner, "_"))
+	add("index = $(Process) + %d\n+ConsortIndex = $INT(index)", min(1, size-1))
+	add(`environment = "%s=$(Cluster).$(Process) %s=$INT(index)"`, batch.IDVariable, indexVariable)
+
+	r := spec.Resources
+	add("request_cpus = %d", r.TotalCores())
+	if r.MemoryBytes > 0 {
+		add("request_memory = %dM", mebibytes(r.MemoryBytes))
+	}
+	if r.GPUs > 0 {
+		add("request_gpus = %d", r.TotalGPUs())
+	}
+
+	add("requirements = NumJobStarts == 0 && %s\nperiodic_remove = %s", requirements(spec.Placement), interrupted)
+	if spec.WallTime > 0 {
+		add("periodic_hold = JobStatus == 2 && time() - JobCurrentStartDate - CumulativeSuspensionTime > %.0f",
+			math.Ceil(spec.WallTime.Seconds()))
+	}
+	add("queue %d\n", size)
+	return strings.Join(lines, "\n")
+}
+
+// requirements returns the expression that the machines of a placement must meet.
+func requirements(p batch.Placement) string {
+	all := []string{"true"}
+	for _, o := range p.Options {
+		if m := optionPattern.FindStringSubmatch(o); m != nil && m[1] == "requirements" {
+			all = append(all, "("+m[2]+")")
+		}
+	}
+	return strings.Join(all, " && ")
+}
+
+var (
+	optionPattern = regexp.MustCompile(`^(\+?[A-Za-z]\w*) *= *(\S.*)$`)
+
+	// allowed are the submit commands that the policy can set.
+	allowed = []string{
+		"accounting_group_user", "concurrency_limits", "job_max_vacate_time", "nice_user", "priority", "rank",
+		"request_disk", "require_gpus", "requirements",
+	}
+	// reserved are the attributes that the agent sets or depends on.
+	reserved = regexp.MustCompile(`(?i)^\+(Consort.*|Periodic.*|OnExit.*|Request(Cpus|Memory|Gpus)|Requirements|` +
+		`Job(BatchName|Status|Universe)|NumJobStarts|LeaveJobInQueue|Owner|Cmd|Args|Arguments|Env|Environment|Iwd)$`)
+)
+
+// CheckPlacement returns an error if HTCondor does not support what a rule of the policy sets.
+func CheckPlacement(p batch.Placement) error {
+	if p.Partition != "" || p.QOS != "" {
+		return errors.New(`HTCondor has no partitions and no QoS; select machines by options = ["requirements = ..."]`)
+	}
+	if strings.ContainsAny(p.Account, special) {
+		return fmt.Errorf("the account %q is not the name of an accounting group", p.Account)
+	}
+	for _, o := range p.Options {
+		m := optionPattern.FindStringSubmatch(o)
+		switch {
+		case m == nil || strings.ContainsAny(o, special):
+			return fmt.Errorf(`the option %q must have the form "name = value", in one line, without $ and \`, o)
+		case reserved.MatchString(m[1]):
+			return fmt.Errorf("the option %s cannot be used, because the agent sets it or depends on it", m[1])
+		case o[0] != '+' && !slices.Contains(allowed, m[1]):
+			return fmt.Errorf("the option %s cannot be used; supported: +Attribute, %s", m[1], strings.Join(allowed, ", "))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/agent/batch"
+)
+
+// User returns the name of the agent's account. A static program cannot look it up in LDAP, and USER may be wrong.
+func User() (string, error) {
+	a := Runner{}.Run(context.Background(), Command{Name: "id", Args: []string{"-un"}})
+	if a.Err != nil {
+		return "", fmt.Errorf("find the name of the agent's account: %w", a.Err)
+	}
+	return strings.TrimSpace(a.Out), nil
+}
+
+// maxCancels is the greatest number of jobs in one cancel command.
+const maxCancels = 500
+
+// CancelByID implements batch.System.Cancel by a command whose arguments are ids. alreadyGone matches the messages with
+// which it fails if one of the jobs has ended.
+func (r Runner) CancelByID(ctx context.Context, name string, refs []batch.Ref, alreadyGone *regexp.Regexp) error {
+	for some := range slices.Chunk(refs, maxCancels) {
+		var ids []string
+		for _, ref := range some {
+			ids = append(ids, ref.ID)
+		}
+		a := r.Run(ctx, Command{Name: name, Args: ids})
+		if a.Err != nil && (!a.IsComplete || !alreadyGone.MatchString(a.Out+a.Message)) {
+			return fmt.Errorf("%w: %w", batch.ErrUnavailable, a.Err)
+		}
+	}
+	return ctx.Err()
+}
