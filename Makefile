@@ -32,6 +32,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
+	CGO_ENABLED=0 go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestFaults ./cmd/consort/worldtest -soak -seed $(SEED)
 
 soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root

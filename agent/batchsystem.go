@@ -13,6 +13,8 @@ import (
 	"consort/agent/batch/gridengine"
 	"consort/agent/batch/htcondor"
 	"consort/agent/batch/local"
+	"consort/agent/batch/oar"
+	"consort/agent/batch/pbs"
 	"consort/agent/batch/slurm"
 	"consort/agent/status"
 	"consort/shared/siteapi"
@@ -35,6 +37,8 @@ const (
 	systemSlurm      = "slurm"
 	systemHTCondor   = "htcondor"
 	systemGridEngine = "gridengine"
+	systemOAR        = "oar"
+	systemPBS        = "pbs"
 )
 
 // batchSystems has the values of batch.system in agent.toml.
@@ -61,6 +65,17 @@ var batchSystems = map[string]batchSystem{
 		checkPlacement: gridengine.CheckPlacement,
 		oneNode:        true,
 	},
+	systemOAR: {
+		open:           func(*Agent, string, *closers) (batch.System, error) { return &oar.System{}, nil },
+		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: oar.Variables},
+		checkPlacement: oar.CheckPlacement,
+		oneNode:        true,
+	},
+	systemPBS: {
+		open:           func(*Agent, string, *closers) (batch.System, error) { return pbs.New() },
+		wrapper:        attempt.WrapperOptions{KeepRunLimit: true, Variables: pbs.Variables},
+		checkPlacement: pbs.CheckPlacement,
+	},
 }
 
 // typicalCommands has a command by which each batch system is found, in the order of the search. Several have a qsub.
@@ -68,6 +83,8 @@ var typicalCommands = []struct{ command, system string }{
 	{"sbatch", systemSlurm},
 	{"condor_submit", systemHTCondor},
 	{"qconf", systemGridEngine},
+	{"oarsub", systemOAR},
+	{"pbsnodes", systemPBS},
 }
 
 // FindBatchSystem returns the name of the batch system whose commands are in PATH, or local.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/jobfile"
@@ -71,4 +72,22 @@ func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
 		kind = batch.ErrBusy
 	}
 	return fmt.Errorf("%w: %w", kind, a.Err)
+}
+
+var plainPath = regexp.MustCompile(`^[\pL\pN_./+=@-]+$`)
+
+// CheckPlainPaths returns a batch.ErrRejected if the paths of a job have a character that a shell would interpret. It is
+// for batch systems that do not quote them.
+func CheckPlainPaths(spec batch.Spec) error {
+	if !plainPath.MatchString(spec.Dir + spec.Wrapper) {
+		return Reject(fmt.Errorf("it cannot use the path %q; choose a work folder with only letters, digits and _.+=@-",
+			spec.Wrapper))
+	}
+	return nil
+}
+
+// Clock returns a wall time as HH:MM:SS, rounded up.
+func Clock(wall time.Duration) string {
+	seconds := int64((wall + time.Second - 1) / time.Second)
+	return fmt.Sprintf("%02d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60)
 }

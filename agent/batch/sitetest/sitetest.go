@@ -33,6 +33,7 @@ var (
 	GridEngine = System{
 		Name: "gridengine", Program: "sge_qmaster", Controller: "qmaster", NeedsRoot: true, OwnNetwork: true,
 	}
+	OAR = System{Name: "oar", Program: "oarsub", Controller: "almighty", NeedsRoot: true, OwnNetwork: true}
 )
 
 // Options are the settings of a Site. The zero value is usable.

@@ -1,0 +1,137 @@
+package oar
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"consort/agent/batch"
+	"consort/agent/batch/program"
+)
+
+// Submit submits jobs, one after the other.
+func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
+	return program.SubmitEach(ctx, specs, func(ctx context.Context, spec batch.Spec) (string, error) {
+		ids, err := s.SubmitArray(ctx, spec, 1) // for OAR, a single job is an array of one
+		if err != nil {
+			return "", err
+		}
+		return ids[0], nil
+	})
+}
+
+// IndexVariable implements batch.ArraySubmitter.
+func (s *System) IndexVariable() string { return "OAR_ARRAY_INDEX" }
+
+// SubmitArray submits an array job. Each member has an ordinary job id.
+func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]string, error) {
+	script, err := program.OpenWrapper(spec, CheckPlacement)
+	if err != nil {
+		return nil, err
+	}
+	script.Close() // only the node reads it
+	if err := program.CheckPlainPaths(spec); err != nil {
+		return nil, err
+	}
+
+	if s.nodes.Load() == nil {
+		if _, err := s.Capacity(ctx); err != nil {
+			return nil, fmt.Errorf("%w: %w", batch.ErrBusy, err)
+		}
+	}
+	wanted, err := request(spec, *s.nodes.Load())
+	if err != nil {
+		return nil, err
+	}
+
+	args := append([]string{
+		"--name=" + spec.Name, "--resource=" + wanted, "--array=" + strconv.Itoa(size),
+		"--directory=" + spec.Dir, "--stdout=" + batch.LogFile, "--stderr=" + batch.LogFile,
+	}, spec.Placement.Options...)
+	if account := spec.Placement.Account; account != "" {
+		args = append(args, "--project="+account)
+	}
+	args = append(args, "exec env CONSORT_BATCH_ID=$OAR_JOB_ID /bin/sh "+spec.Wrapper)
+	return submittedIDs(s.runner.Run(ctx, program.Command{Name: "oarsub", Args: args, IsSubmit: true}), size)
+}
+
+// request returns the value of the option --resource. OAR reserves cores, but no memory. So a job gets as many cores
+// as its memory belongs to, or whole nodes if their memory is not known.
+func request(spec batch.Spec, has batch.Partition) (string, error) {
+	r := spec.Resources
+	switch {
+	case has.Unavailable != "":
+		return "", fmt.Errorf("%w: %s", batch.ErrBusy, has.Unavailable)
+	case r.GPUs > 0:
+		return "", program.Reject(errors.New("the agent cannot reserve GPUs in OAR"))
+	}
+
+	cores := int64(max(1, r.NodeCores()))
+	if perCore := has.NodeMemory / int64(has.NodeCores); perCore > 0 {
+		cores = max(cores, (r.MemoryBytes-1)/perCore+1)
+	} else if r.MemoryBytes > 0 {
+		cores = max(cores, int64(has.NodeCores))
+	}
+
+	text := fmt.Sprintf("/nodes=%d/resource_id=%d", max(1, r.Nodes), cores)
+	if spec.WallTime > 0 {
+		text += ",walltime=" + program.Clock(spec.WallTime)
+	}
+	return text, nil
+}
+
+var (
+	idLine = regexp.MustCompile(`(?m)^OAR_JOB_ID=([1-9][0-9]{0,9})$`) // a refused job has a negative one
+
+	// noAnswer are messages after which OAR may have the job.
+	noAnswer = regexp.MustCompile(`(?i)DBD::|connect|timed out`)
+	// notNow are messages for a job that OAR may take later. Each site writes its own admission rules.
+	notNow = regexp.MustCompile(`(?i)more than \d+ .*jobs|too many .*jobs|maintenance|try again`)
+)
+
+// submittedIDs returns the ids that oarsub printed. They count even if it failed, because it could not reach the server
+// afterwards: the jobs are in the database, and start later.
+func submittedIDs(a program.Answer, size int) (ids []string, err error) {
+	for _, m := range idLine.FindAllStringSubmatch(a.Out, -1) {
+		ids = append(ids, m[1])
+	}
+	switch len(ids) {
+	case size:
+		return ids, nil
+	case 0:
+		return nil, a.SubmitError(noAnswer, notNow)
+	}
+	return nil, fmt.Errorf("%w: oarsub printed %d ids for %d jobs", batch.ErrAmbiguous, len(ids), size)
+}
+
+var (
+	optionPattern  = regexp.MustCompile(`^--(queue|property|type)=[^\x00\n]+$`)
+	projectPattern = regexp.MustCompile(`^[\w.-]*$`)
+
+	// wrongType are types of jobs that run again, do not run the wrapper on their nodes, or share their cores.
+	wrongType = regexp.MustCompile(`^--type=\s*(idempotent|deploy|cosystem|noop|container|timesharing|desktop_computing)\b`)
+)
+
+// CheckPlacement returns an error if OAR cannot run jobs with a placement.
+func CheckPlacement(p batch.Placement) error {
+	switch {
+	case p.Partition != "":
+		return fmt.Errorf(`OAR has no partitions; to select a queue, write options = ["--queue=%s"]`, p.Partition)
+	case p.QOS != "":
+		return errors.New("OAR has no QoS")
+	case !projectPattern.MatchString(p.Account):
+		return fmt.Errorf("the account %q is not the name of a project in OAR", p.Account)
+	}
+	for _, o := range p.Options {
+		if !optionPattern.MatchString(o) {
+			return fmt.Errorf("the option %q of oarsub cannot be used; supported: --queue=, --property=, --type=", o)
+		}
+		if wrongType.MatchString(o) {
+			return fmt.Errorf("the agent cannot run jobs of the type %s", strings.TrimPrefix(o, "--type="))
+		}
+	}
+	return nil
+}

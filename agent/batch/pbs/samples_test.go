@@ -1,0 +1,164 @@
+package pbs
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/batch/program"
+	"consort/shared/siteapi"
+)
+
+// useSamples replaces the commands by a script that prints the files in testdata. They were written by hand in the
+// documented format of PBS; no real PBS has printed them.
+func useSamples(t *testing.T) *System {
+	const script = `#!/bin/sh
+case "${0##*/} $*" in
+'qstat -u ann') cat testdata/list ;;
+'qstat -f 1 5' | 'qstat -x -f 8 9') cat testdata/jobs; echo 'qstat: Unknown Job Id 99.head' >&2; exit 153 ;;
+'qselect -x -u ann -N job9') echo 9.head.obs.example ;;
+'qstat -B -f') cat testdata/server ;;
+'qstat -f -Q') cat testdata/queues ;;
+'pbsnodes -a') cat testdata/nodes ;;
+'qdel 8') echo 'qdel: Job has finished 8.head' >&2; exit 35 ;;
+*) echo 'cannot connect to server head (errno=15010)' >&2; exit 255 ;;
+esac
+`
+	dir := t.TempDir()
+	for _, name := range []string{"qsub", "qstat", "qselect", "qdel", "pbsnodes"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return &System{user: "ann"}
+}
+
+func sample(t testing.TB, name string) string {
+	data, err := os.ReadFile(filepath.Join("testdata", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func TestStatesAndCauses(t *testing.T) {
+	var got []string
+	for _, j := range parseJobs(sample(t, "jobs")) {
+		got = append(got, strings.TrimPrefix(string(j.status().State)+string(j.record().Cause), "ended"))
+	}
+	want := "queued stuck held stuck running suspended ending " +
+		"exited cancelled cancelled run-limit run-limit out-of-memory node-failed unknown exited"
+	if strings.Join(got, " ") != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestQueueAndHistory(t *testing.T) {
+	s := useSamples(t)
+	list, err := s.Queue(t.Context())
+	if err != nil || list[0].Reason != "Insufficient amount of resource: ncpus (R: 8 A: 4 T: 64)" ||
+		list[4].Ran != 605*time.Second {
+		t.Errorf("%+v, %v", list, err)
+	}
+
+	refs := []batch.Ref{{ID: "8", Name: "job8"}, {Name: "job9"}}
+	found, err := s.History(t.Context(), refs)
+	start := time.Date(2026, 3, 3, 10, 0, 0, 0, time.UTC)
+	want := batch.Record{Ended: true, ID: "8", Cause: batch.Exited, ExitCode: 3, Node: "n1",
+		Start: start, End: start.Add(605 * time.Second), CPUSeconds: 3601, MaxRSSBytes: 2 << 20}
+	if err != nil || found[refs[0]] != want || found[refs[1]].ID != "9" {
+		t.Errorf("%+v, %v", found, err)
+	}
+
+	if err := s.Cancel(t.Context(), refs[:1]); err != nil {
+		t.Errorf("cancel of an ended job: %v", err)
+	}
+	if _, err := s.History(t.Context(), refs[:1]); !errors.Is(err, batch.ErrUnavailable) {
+		t.Errorf("without a server: %v", err)
+	}
+}
+
+func TestCapacity(t *testing.T) {
+	s := useSamples(t)
+	got, err := s.Capacity(t.Context())
+	want := []batch.Partition{
+		{Name: "workq", Nodes: 2, Cores: 64, MemoryBytes: 128 << 30, NodeCores: 32, NodeMemory: 64 << 30,
+			LongestWall: 168 * time.Hour},
+		{Name: "gpu", Nodes: 1, Cores: 32, MemoryBytes: 64 << 30, NodeCores: 32, NodeMemory: 64 << 30, GPUs: 4, NodeGPUs: 4,
+			LongestWall: 12 * time.Hour, Unavailable: "the queue gpu is closed"},
+	}
+	if err != nil || !slices.Equal(got.Partitions, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+	for _, f := range s.Check(t.Context()) {
+		if (f.Problem != "") != (f.Subject == "partition gpu") {
+			t.Errorf("%+v", f)
+		}
+	}
+	if text := problem(attributes{"pbs_version": "6.1.3"}, nil, 1); !strings.Contains(text, "Torque") {
+		t.Errorf("with Torque: %q", text)
+	}
+}
+
+func TestOptions(t *testing.T) {
+	got := options(batch.Spec{Name: "a-1", Dir: "/w", WallTime: 30*time.Hour + time.Millisecond,
+		Resources: siteapi.Resources{Nodes: 2, Tasks: 3, Cores: 4, GPUs: 1, MemoryBytes: 1<<20 + 1},
+		Placement: batch.Placement{Partition: "q", Account: "a", Options: []string{"-P sky"}}})
+	want := "-P sky -q q -A a -N a-1 -r n -m n -S /bin/sh -j oe -o /w/batch.log -l select=" +
+		"1:ncpus=8:mpiprocs=2:ompthreads=4:mem=2mb:ngpus=2+1:ncpus=4:mpiprocs=1:ompthreads=4:mem=2mb:ngpus=1," +
+		"place=scatter,walltime=30:00:01"
+	if !slices.Equal(got, strings.Fields(want)) {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+
+	for option, isValid := range map[string]bool{
+		"-P sky": true, "-l software=idl": true, "-W group_list=obs": true, "-p -5": true,
+		"-l select=1": false, "-l a=1,walltime=5": false, "-W block=true": false, "-V": false, "-J 1-9": false, "-P": false,
+	} {
+		if err := CheckPlacement(batch.Placement{Options: []string{option}}); (err == nil) != isValid {
+			t.Errorf("%s: %v", option, err)
+		}
+	}
+}
+
+func TestMessagesOfQsub(t *testing.T) {
+	for message, want := range map[string]error{
+		"would exceed queue generic's per-user limit":      batch.ErrBusy,
+		"Queue is not enabled":                             batch.ErrBusy,
+		"Job violates queue and/or server resource limits": batch.ErrRejected,
+		"cannot connect to server head (errno=15010)":      batch.ErrAmbiguous,
+	} {
+		a := program.Answer{Message: message, Err: errors.New(message), Started: true, IsComplete: true}
+		if _, err := submittedID(a); !errors.Is(err, want) {
+			t.Errorf("%v, want %v", err, want)
+		}
+	}
+	if id, err := submittedID(program.Answer{Out: "1200 hours left\n17.head.obs.example\n"}); id != "17" {
+		t.Errorf("id %q, %v", id, err)
+	}
+}
+
+func FuzzOutput(f *testing.F) {
+	for _, name := range []string{"jobs", "nodes", "queues", "list"} {
+		f.Add(sample(f, name))
+	}
+	f.Fuzz(func(t *testing.T, out string) {
+		for _, j := range parseJobs(out) {
+			if r := j.record(); r.ID == "" || r.Ended != (r.Cause != "") || r.ExitCode > 255 || r.MaxRSSBytes < 0 {
+				t.Errorf("%+v", r)
+			}
+		}
+		c, _ := capacity(nil, parseAttributes(out), parseAttributes(out))
+		for _, p := range c.Partitions {
+			if p.NodeCores > p.Cores || p.NodeMemory < 0 || p.LongestWall < 0 {
+				t.Errorf("%+v", p)
+			}
+		}
+	})
+}
