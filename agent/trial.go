@@ -189,11 +189,11 @@ func awaitTrial(ctx context.Context, system batch.System, dir string, ref batch.
 	}
 }
 
-// hasEnded reports whether the queue lists the job as ended.
+// hasEnded reports whether the job has left the queue. Some batch systems do not list ended jobs.
 func hasEnded(ctx context.Context, system batch.System, ref batch.Ref) bool {
 	jobs, err := system.Queue(ctx)
-	return err == nil && slices.ContainsFunc(jobs, func(j batch.Status) bool {
-		return j.ID == ref.ID && j.State == batch.Ended
+	return err == nil && !slices.ContainsFunc(jobs, func(j batch.Status) bool {
+		return j.ID == ref.ID && j.State != batch.Ended
 	})
 }
 
