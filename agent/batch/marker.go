@@ -80,7 +80,7 @@ func (e *Exit) Code() int {
 var (
 	jobPattern  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
 	hostPattern = regexp.MustCompile(`^[][A-Za-z0-9.,_-]{1,255}$`)
-	idPattern   = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+	idPattern   = regexp.MustCompile(`^(-|[A-Za-z0-9][A-Za-z0-9._-]{0,63})$`)
 	bootPattern = regexp.MustCompile(`^(-|[0-9a-f-]{36})$`)
 	cpuPattern  = regexp.MustCompile(`^([0-9]{1,7})m([0-9]{1,2})[.,]([0-9]{1,9})s$`)
 )

@@ -167,3 +167,13 @@ func FuzzParseStarted(f *testing.F) {
 		}
 	})
 }
+
+// TestIDIsNoOption: a code can write the file started, and its id becomes an argument of the cancel command.
+func TestIDIsNoOption(t *testing.T) {
+	for id, isValid := range map[string]bool{"-": true, "17_3": true, "-all": false} {
+		_, err := parseStarted([]byte("consort-started 1\njob j\nepoch 1\nid " + id + "\nhost n\npid 9\nboot -\ndone\n"))
+		if (err == nil) != isValid {
+			t.Errorf("%s: %v", id, err)
+		}
+	}
+}
