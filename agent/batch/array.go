@@ -55,8 +55,8 @@ func arrayName(data []byte) string {
 	return fmt.Sprintf("consort-array-%x", sum[:16])
 }
 
-// WriteArray writes the files of an array of equal jobs, whose folders are below the folder work. It returns the Spec for
-// ArraySubmitter.SubmitArray when the files are on disk.
+// WriteArray writes the files of an array of equal jobs, whose folders are below the folder work. It returns the Spec
+// for ArraySubmitter.SubmitArray when the files are on disk.
 func WriteArray(work, indexVariable string, specs []Spec) (Spec, error) {
 	content := index{Nonce: rand.Text()}
 	for _, spec := range specs {

@@ -23,8 +23,8 @@ import (
 	"consort/shared/siteapi"
 )
 
-// ErrAmbiguous means that the batch system did not answer a submit, and may have the job or not. Before it submits again,
-// the Tracker looks for the job by its name, and for the files of the wrapper.
+// ErrAmbiguous means that the batch system did not answer a submit, and may have the job or not. Before it submits
+// again, the Tracker looks for the job by its name, and for the files of the wrapper.
 var ErrAmbiguous = errors.New("the batch system may have taken the job")
 
 // ErrRejected means that the batch system refused a job. The error has the batch system's message, word for word.
@@ -234,8 +234,8 @@ type System interface {
 	Check(ctx context.Context) []Finding
 }
 
-// Notifier is implemented by a System that always knows the state of all its jobs, such as local. The Tracker believes it
-// at once: a job that Queue does not list has ended. A system that only sends events must not implement it.
+// Notifier is implemented by a System that always knows the state of all its jobs, such as local. The Tracker believes
+// it at once: a job that Queue does not list has ended. A system that only sends events must not implement it.
 type Notifier interface {
 	// Changed returns a channel for one reader. It receives a value after jobs have started or ended.
 	Changed() <-chan struct{}
@@ -256,12 +256,12 @@ type Shortener interface {
 
 // ArraySubmitter is implemented by a System that has native arrays: many equal jobs by one submit, with one name.
 //
-// Members have the indexes 1 to size, also if the batch system counts from 0. Apart from the submit, each member is a job
-// like any other:
+// Members have the indexes 1 to size, also if the batch system counts from 0. Apart from the submit, each member is a
+// job like any other:
 //
 //   - It has an id of its own that never changes, of letters, digits, '.', '_' and '-', such as "17_3". If wrapper.sh
 //     writes an id to the file started, it must be this one.
-//   - Queue returns one Status for each member, also while they wait: with its id, the name of the array, and its Index.
+//   - Queue returns one Status for each member, also while it waits: with its id, the name of the array and its Index.
 //     A job that is in no array has the Index 0.
 //   - History gets refs with the name of the array and the Index, with or without the id.
 //   - Cancel and Shorten select a member by its id alone, and leave the other members as they are.

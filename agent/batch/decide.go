@@ -80,8 +80,8 @@ func decide(e evidence) Verdict {
 	return v
 }
 
-// noteRemoval is called with each answer of the queue, before status is replaced. If a person cancels a waiting member of
-// an array, Slurm keeps no trace of it, not even in the accounting.
+// noteRemoval is called with each answer of the queue, before status is replaced. If a person cancels a waiting member
+// of an array, Slurm keeps no trace of it, not even in the accounting.
 func (e *evidence) noteRemoval(isListed, isArrayListed bool) {
 	e.removed = !isListed && (e.removed || e.status.Index > 0 && e.status.State.waits() && isArrayListed)
 }

@@ -92,8 +92,8 @@ func (t *Tracker) group(ready []*submission) (next []*submission, isArray bool) 
 	return next, false
 }
 
-// submitArray submits equal jobs as one array. If that is refused, the first job is submitted alone, which shows whether
-// the array was the reason. There may be only its result then, and the other jobs wait for the next submit.
+// submitArray submits equal jobs as one array. If that is refused, the first job is submitted alone, which shows
+// whether the array was the reason. There may be only its result then, and the other jobs wait for the next submit.
 func (t *Tracker) submitArray(ctx context.Context, next []*submission, specs []Spec) []Result {
 	results := make([]Result, len(specs))
 	ids, err := t.tryArray(ctx, specs)

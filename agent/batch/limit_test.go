@@ -84,3 +84,23 @@ func TestVariables(t *testing.T) {
 		}
 	})
 }
+
+// TestWrapperInPBS: the wrapper finds the number of the job, and uses the node's TMPDIR only on a single node.
+func TestWrapperInPBS(t *testing.T) {
+	node := t.TempDir()
+	t.Setenv("TMPDIR", node)
+	t.Setenv("PBS_JOBID", "17.head.obs.example")
+	t.Setenv("PBS_NODEFILE", node+"/nodes")
+	shells(t, func(t *testing.T, shell []string) {
+		for nodes, want := range map[string]string{"a\na\n": node + "/consort-j1-7\n", "a\nb\n": "\n"} {
+			if err := os.WriteFile(node+"/nodes", []byte(nodes), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			a := newAttempt(t, shell, "sh", "-c", `echo "$TMPDIR"`)
+			a.Variables = Variables{Visible: []string{"PBS_*"}}
+			if e := a.run(t); e.ID != "17" || a.output(t) != want {
+				t.Errorf("on %q: id %s, TMPDIR %q", nodes, e.ID, a.output(t))
+			}
+		}
+	})
+}

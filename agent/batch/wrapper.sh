@@ -18,7 +18,7 @@ cause=- # what ended the code, if it did not end by itself
 watcher=
 local_tmp= # folder for temporary files on the node
 
-# Slurm's number of this job. A second job of the same attempt can be distinguished by it.
+# The batch system's id of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:-${PBS_JOBID:--}}
 id=${id%%.*} # without the name of the PBS server
 [ -z "${SLURM_ARRAY_JOB_ID:-}" ] || id=${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID

@@ -28,8 +28,8 @@ func (w *slurmWorld) newBurst(t *testing.T, n int, script string, rule ...string
 	return s, jobs
 }
 
-// checkArrays checks that jobs went as an array, that none was submitted again, and that nothing is left. A busy machine
-// can prepare a job too late for the array.
+// checkArrays checks that jobs went as an array, that none was submitted again, and that nothing is left. A busy
+// machine can prepare a job too late for the array.
 func (s *slurmSite) checkArrays(jobs []*slurmJob) {
 	s.t.Helper()
 	submits := map[string]bool{}
@@ -70,7 +70,8 @@ func (w *slurmWorld) testMembers(t *testing.T) {
 	s.checkArrays(jobs)
 }
 
-// testArrayAdopted kills the agent before it has stored any id. The members wait, so only the index file identifies them.
+// testArrayAdopted kills the agent before it has stored any id. The members wait, so only the index file identifies
+// them.
 func (w *slurmWorld) testArrayAdopted(t *testing.T, state string) {
 	s, jobs := w.newBurst(t, 3, agenttest.Hello, `options = ["--begin=now+900"]`)
 	s.start("agent-after-submit-before-record").waitKilled()

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// RunShort runs those tests of Run that have few and small jobs, all at the same time. It is for a batch system in which
-// Run takes too long for every change.
+// RunShort runs those tests of Run that have few and small jobs, all at the same time. It is for a batch system in
+// which Run takes too long for every change.
 func RunShort(t *testing.T, make func(t *testing.T) Fixture) {
 	var all sync.WaitGroup
 	defer all.Wait()

@@ -18,6 +18,11 @@ import (
 
 var soak = flag.Bool("soak", false, "run all tests with OAR")
 
+// slow is a fixture with time for a hundred jobs.
+type slow struct{ batchtest.Stateless }
+
+func (slow) Timeout() time.Duration { return 8 * time.Minute }
+
 // TestOAR has all tests with a real OAR, because a machine can have only one. Each step of OAR takes seconds.
 func TestOAR(t *testing.T) {
 	options := sitetest.Options{Settings: []string{"CPUS=16"}}
@@ -28,7 +33,9 @@ func TestOAR(t *testing.T) {
 				t.Errorf("%+v", f)
 			}
 		}
-		fixture := func(t *testing.T) batchtest.Fixture { return batchtest.Stateless{Adapter: system, Folder: t.TempDir()} }
+		fixture := func(t *testing.T) batchtest.Fixture {
+			return slow{batchtest.Stateless{Adapter: system, Folder: t.TempDir()}}
+		}
 
 		var withAgent sync.WaitGroup
 		withAgent.Go(func() { t.Run("Agent", testAgent) })

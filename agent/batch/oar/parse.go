@@ -114,7 +114,6 @@ var causes = []struct {
 }{
 	{"WALLTIME", batch.OverRunLimit},
 	{"BESTEFFORT_KILL", batch.Preempted},
-	{"EXTERMINATE_JOB", batch.NodeFailed},
 	{"PING_CHECKER_NODE_SUSPECTED", batch.NodeFailed},
 	{"FRAG_JOB_REQUEST", batch.Cancelled},
 	{"WORKING_DIRECTORY", batch.Unknown},

@@ -14,7 +14,8 @@ import (
 const (
 	someJobs = `{
 	"1": {"Job_Id": "1", "name": "a", "state": "Terminated", "exit_code": "768"},
-	"2": {"Job_Id": 2, "name": "b", "state": "Error", "events": [{"type": "FRAG_JOB_REQUEST"}, {"type": "BESTEFFORT_KILL"}]},
+	"2": {"Job_Id": 2, "name": "b", "state": "Error",
+		"events": [{"type": "FRAG_JOB_REQUEST"}, {"type": "BESTEFFORT_KILL"}]},
 	"3": {"Job_Id": 3, "name": "c", "state": "Terminated", "exit_code": null},
 	"4": {"Job_Id": 4, "name": "d", "state": "Error", "events": [{"type": "RESUBMIT_JOB_AUTOMATICALLY"}]},
 	"5": {"Job_Id": 5, "name": null, "state": "Running"}}`

@@ -112,7 +112,7 @@ var (
 	projectPattern = regexp.MustCompile(`^[\w.-]*$`)
 
 	// wrongType are types of jobs that run again, do not run the wrapper on their nodes, or share their cores.
-	wrongType = regexp.MustCompile(`^--type=\s*(idempotent|deploy|cosystem|noop|container|timesharing|desktop_computing)\b`)
+	wrongType = regexp.MustCompile(`^--type=\s*(idempotent|deploy|cosystem|noop|container|timesharing|desktop_)`)
 )
 
 // CheckPlacement returns an error if OAR cannot run jobs with a placement.

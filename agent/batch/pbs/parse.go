@@ -17,7 +17,8 @@ type attributes map[string]string
 const title = ""
 
 // parseAttributes reads the output of qstat -f and pbsnodes. Each object has a line with its name, and then indented
-// lines "key = value". qstat continues a long value in lines that begin with a tab. Slurm's qstat begins all with a tab.
+// lines "key = value". qstat continues a long value in lines that begin with a tab. Slurm's qstat begins all with a
+// tab.
 func parseAttributes(out string) (list []attributes) {
 	if strings.Contains(out, "\n    ") {
 		out = strings.ReplaceAll(out, "\n\t", "")

@@ -78,8 +78,8 @@ func (s *System) jobs(ctx context.Context, ids []string, options ...string) (job
 	return jobs, nil
 }
 
-// History returns what the job history has about jobs. If the site has not switched it on, that is an error as if it did
-// not answer, so that no job waits for it.
+// History returns what the job history has about jobs. If the site has not switched it on, that is an error as if it
+// did not answer, so that no job waits for it.
 func (s *System) History(ctx context.Context, refs []batch.Ref) (map[batch.Ref]batch.Record, error) {
 	var ids []string
 	for _, ref := range refs {

@@ -13,7 +13,8 @@ import (
 	"consort/shared/siteapi"
 )
 
-// Submit submits jobs, one after the other. There are no arrays, because PBS requires that it may run their members again.
+// Submit submits jobs, one after the other. There are no arrays, because PBS requires that it may run their members
+// again.
 func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
 	return program.SubmitEach(ctx, specs, s.submit)
 }

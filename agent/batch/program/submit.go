@@ -76,8 +76,8 @@ func (a Answer) SubmitError(noAnswer, notNow *regexp.Regexp) error {
 
 var plainPath = regexp.MustCompile(`^[\pL\pN_./+=@-]+$`)
 
-// CheckPlainPaths returns a batch.ErrRejected if the paths of a job have a character that a shell would interpret. It is
-// for batch systems that do not quote them.
+// CheckPlainPaths returns a batch.ErrRejected if the paths of a job have a character that a shell would interpret. It
+// is for batch systems that do not quote them.
 func CheckPlainPaths(spec batch.Spec) error {
 	if !plainPath.MatchString(spec.Dir + spec.Wrapper) {
 		return Reject(fmt.Errorf("it cannot use the path %q; choose a work folder with only letters, digits and _.+=@-",

@@ -36,8 +36,8 @@ func indexOf(id string) int {
 	return max(0, index)
 }
 
-// selectMember returns the id of the member with an index, if an id of sacct includes it. sacct has one line for members
-// that have not started, such as 17_[1-3,7%2]. The index 0 selects a job that is in no array.
+// selectMember returns the id of the member with an index, if an id of sacct includes it. sacct has one line for
+// members that have not started, such as 17_[1-3,7%2]. The index 0 selects a job that is in no array.
 func selectMember(id string, index int) (selected string, found bool) {
 	array, list, isArray := strings.Cut(id, "_")
 	if !isArray {
