@@ -20,6 +20,7 @@ var needy = map[string]string{
 	"scratch":   `resources = { scratch = "4 TiB" }`,
 	"container": `software = [{ name = "stars", image = "registry.example/stars:1" }]`,
 	"mpi":       ``,
+	"unpack":    `input = [{ name = "set", unpack = true, required = false }]`,
 }
 
 func needyDefinitions() fs.FS {
@@ -53,6 +54,9 @@ func TestJobsGetWhatTheyAskFor(t *testing.T) {
 		"scratch":   {"paris: scratch space 4 TiB is over its limit of 1 TiB", siteapi.Capabilities{ScratchBytes: 5 << 40}},
 		"container": {"paris: it cannot run containers", siteapi.Capabilities{Features: []string{siteapi.FeatureContainer}}},
 		"mpi":       {"paris: it cannot run MPI jobs", siteapi.Capabilities{Features: []string{siteapi.FeatureMPI}}},
+		"unpack": {
+			"paris: it cannot run jobs with inputs to unpack", siteapi.Capabilities{Features: []string{siteapi.FeatureUnpack}},
+		},
 	} {
 		job := w.Run(name)
 		r := w.Site.PollRequest(64, 1)

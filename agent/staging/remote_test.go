@@ -1,0 +1,227 @@
+package staging
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// origin is a web server whose answers a test changes, and a cache for it.
+type origin struct {
+	*testing.T
+	cache *Cache
+	url   string
+	rules Rules
+
+	mu      sync.Mutex
+	answers []http.HandlerFunc // for the next requests; the last one is repeated
+	asked   string             // the conditions of the requests
+}
+
+func newOrigin(t *testing.T) *origin {
+	o := &origin{T: t, cache: newCache(t, 1000)}
+	o.url = web(t, map[string]http.HandlerFunc{"/": func(w http.ResponseWriter, r *http.Request) {
+		o.mu.Lock()
+		o.asked += "[" + r.Header.Get("Range") + r.Header.Get("If-None-Match") + "]"
+		answer := o.answers[0]
+		o.answers = o.answers[min(1, len(o.answers)-1):]
+		o.mu.Unlock()
+		answer(w, r)
+	}}) + "/"
+	o.rules = Rules{URLs: []string{o.url}, MaxBytes: 100}
+	return o
+}
+
+// download restarts the cache, and downloads the file.
+func (o *origin) download(ctx context.Context, answers ...http.HandlerFunc) (Download, error) {
+	o.mu.Lock()
+	o.answers, o.asked = answers, ""
+	o.mu.Unlock()
+	c, err := OpenCache(o.cache.cfg)
+	check(o.T, err)
+	return c.Download(ctx, new(Downloader), o.url, o.rules)
+}
+
+func (o *origin) want(content, asked string, answers ...http.HandlerFunc) {
+	o.Helper()
+	got, err := o.download(o.Context(), answers...)
+	check(o.T, err)
+	data, err := os.ReadFile(o.cache.file(got.SHA256))
+	check(o.T, err)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if string(data) != content || got != (Download{sha(data), int64(len(data)), "http"}) || o.asked != asked {
+		o.Errorf("got %q (%v) by %s, want %q by %s", data, got, o.asked, content, asked)
+	}
+}
+
+func (o *origin) wantError(target error, answers ...http.HandlerFunc) {
+	o.Helper()
+	_, err := o.download(o.Context(), answers...)
+	want(o.T, err, target)
+}
+
+func with(key, value string, h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set(key, value)
+		h(w, r)
+	}
+}
+
+func dated(content string, modified time.Time) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "", modified, strings.NewReader(content))
+	}
+}
+
+func tagged(content, tag string) http.HandlerFunc {
+	return with("ETag", tag, dated(content, time.Time{}))
+}
+
+func TestCachedURLIsNeverStale(t *testing.T) {
+	o := newOrigin(t)
+	o.want("one", "[]", tagged("one", `"1"`))
+	o.want("one", `["1"]`, tagged("not sent", `"1"`))
+	o.want("two", `["1"]`, tagged("two", `"2"`))
+	o.want("new", `["2"]["2"][][]`, to("/b"), tagged("new", `"2"`), to("/b"), tagged("new", `"2"`))
+
+	o = newOrigin(t)
+	day := time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)
+	o.want("one", "[]", dated("one", day))
+	o.want("one", "[bytes=0-0]", dated("one", day))
+	o.want("old", "[bytes=0-0][]", dated("old", day.Add(-time.Hour)))
+	check(t, os.Remove(o.cache.file(sha([]byte("old")))))
+	o.want("old", "[]", dated("old", day.Add(-time.Hour)))
+
+	for _, uncertain := range []func(string) http.HandlerFunc{
+		text,
+		func(s string) http.HandlerFunc { return tagged(s, `W/"1"`) },
+		func(s string) http.HandlerFunc { return with("Cache-Control", "private", tagged(s, `"1"`)) },
+		func(s string) http.HandlerFunc {
+			return with("Date", day.Format(http.TimeFormat), with("ETag", `"1"`, dated(s, day)))
+		},
+	} {
+		o = newOrigin(t)
+		o.want("one", "[]", uncertain("one"))
+		o.want("two", "[]", uncertain("two"))
+	}
+}
+
+func TestCachedURLNeedsPermission(t *testing.T) {
+	o, file := newOrigin(t), tagged("one", `"1"`)
+	o.want("one", "[]", file)
+	o.wantError(ErrNoFile, status(http.StatusForbidden))
+	o.wantError(ErrNotAllowed, to("http://other.invalid/"))
+	o.rules.MaxBytes = 2
+	o.wantError(ErrTooLarge, file)
+	o.rules = Rules{MaxBytes: 100}
+	o.wantError(ErrNotAllowed, file)
+}
+
+func TestDownloadResumes(t *testing.T) {
+	cut, whole := with("ETag", `"1"`, with("Content-Length", "6", text("abc"))), tagged("abcdef", `"1"`)
+	newOrigin(t).want("abcdef", "[][bytes=3-][bytes=3-]", cut, status(http.StatusBadGateway), whole)
+	newOrigin(t).want("ABCDEF", "[][bytes=3-][]", cut, tagged("ABCDEF", `"2"`))
+	newOrigin(t).want("A", "[][bytes=3-][]", cut, tagged("A", `"2"`))
+	newOrigin(t).want("abcdef", "[][bytes=3-]", cut, with("ETag", `"1"`, text("abcdef"))) // no ranges
+
+	sum := sha256.Sum256([]byte("abcdef"))
+	named := with("Repr-Digest", "sha-256=:"+base64.StdEncoding.EncodeToString(sum[:])+":", cut)
+	newOrigin(t).want("abcdef", "[][bytes=3-]", named, whole)
+	newOrigin(t).wantError(ErrMismatch, named, tagged("abcDEF", `"1"`))
+
+	for onDisk, asked := range map[string]string{"abc": "[bytes=3-]", "abc??": "[bytes=3-]", "a?c": "[]", "a": "[]"} {
+		o := newOrigin(t)
+		ctx, stop := context.WithCancel(t.Context())
+		_, err := o.download(ctx, cut, func(_ http.ResponseWriter, r *http.Request) {
+			stop()
+			<-r.Context().Done()
+		})
+		want(t, err, context.Canceled)
+		check(t, writeFile(o.cache.part(noteKey(o.url)), onDisk))
+		o.want("abcdef", asked, whole)
+	}
+}
+
+// TestWaitersShareDownload: without a validator, callers share a request, but not one that is older than their call.
+func TestWaitersShareDownload(t *testing.T) {
+	c := newCache(t, 1000)
+	var requests atomic.Int64
+	begun, finish := make(chan struct{}), make(chan struct{})
+	address := web(t, map[string]http.HandlerFunc{"/": func(w http.ResponseWriter, _ *http.Request) {
+		n := requests.Add(1)
+		if n == 1 {
+			close(begun)
+			<-finish
+		}
+		fmt.Fprint(w, n)
+	}})
+	var wg sync.WaitGroup
+	expect := func(content string) {
+		wg.Go(func() {
+			got, err := c.Download(t.Context(), new(Downloader), address, Rules{URLs: []string{address}, MaxBytes: 9})
+			if err != nil || got.SHA256 != sha([]byte(content)) {
+				t.Errorf("want the answer to request %s, got %v, %v", content, got, err)
+			}
+		})
+	}
+	expect("1")
+	<-begun
+	for range 5 {
+		expect("2")
+	}
+	for users := 0; users < 6; runtime.Gosched() {
+		c.locks.mu.Lock()
+		users = c.locks.locks[noteKey(address)].users
+		c.locks.mu.Unlock()
+	}
+	close(finish)
+	wg.Wait()
+}
+
+func TestPartsAndNotesAreBounded(t *testing.T) {
+	c := newCache(t, 250)
+	for i := range byte(10) {
+		want(t, c.Get(t.Context(), sha([]byte{i}), 200, func(_ context.Context, w io.Writer, _ int64) error {
+			_, _ = w.Write(make([]byte, 100))
+			return io.ErrUnexpectedEOF
+		}), io.ErrUnexpectedEOF)
+	}
+	if left := names(t, c.partDir()); len(left) != 2 {
+		t.Errorf("partial files: %q", left)
+	}
+
+	dir := t.TempDir()
+	for i := range maxNotes {
+		check(t, writeFile(filepath.Join(dir, fmt.Sprint(i)), ""))
+	}
+	check(t, storeNote(filepath.Join(dir, "new"), 1))
+	if left := names(t, dir); len(left) != maxNotes || left[maxNotes-1] != "new" {
+		t.Errorf("%d notes", len(left))
+	}
+}
+
+func FuzzVersionOf(f *testing.F) {
+	f.Add("bytes 3-5/6", `"1"`, "sha-256=:x:")
+	f.Fuzz(func(t *testing.T, part, tag, digest string) {
+		h := http.Header{"Content-Range": {part}, "Etag": {tag}, "Repr-Digest": {digest}}
+		v, offset := versionOf(&http.Response{
+			StatusCode: http.StatusPartialContent, Header: h, Request: httptest.NewRequest(http.MethodGet, "/", nil),
+		})
+		if offset != -1 && (offset < 0 || offset >= v.Size) || max(len(v.ETag), len(digestOf(h))) > maxValidator {
+			t.Errorf("%+v at %d", v, offset)
+		}
+	})
+}

@@ -1,0 +1,150 @@
+package unpack
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// tarBzip2 has the file a/b. Go cannot write this format.
+const tarBzip2 = "QlpoOTFBWSZTWfB/kMwAAG17gMmAAADAAN0AAAJwAB5ACAggAFQygAADQIpEDTRoaB9zQkiHuCIlb20LVpmgkBBe0x" +
+	"nAnUkLnC+qKc857uqInB6RJA+LuSKcKEh4P8hmAA=="
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func file(name string) tar.Header { return tar.Header{Name: name, Size: 3, Mode: 0o4777} }
+
+// tarOf makes a tar file without the blocks at its end. Each file has at most three bytes, whatever its header says.
+func tarOf(t testing.TB, headers ...tar.Header) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, h := range headers {
+		check(t, w.WriteHeader(&h))
+		_, err := w.Write([]byte("xxx")[:min(3, h.Size)])
+		check(t, err)
+	}
+	return append(b.Bytes(), make([]byte, -b.Len()&511)...)
+}
+
+func zipOf(t testing.TB, name string, mode fs.FileMode) []byte {
+	var b bytes.Buffer
+	w, h := zip.NewWriter(&b), &zip.FileHeader{Name: name}
+	h.SetMode(mode)
+	f, err := w.CreateHeader(h)
+	check(t, err)
+	_, err = io.WriteString(f, "xxx")
+	check(t, errors.Join(err, w.Close()))
+	return b.Bytes()
+}
+
+func gzipOf(t testing.TB, data []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, err := w.Write(data)
+	check(t, errors.Join(err, w.Close()))
+	return b.Bytes()
+}
+
+// run unpacks data and lists the files. Also after an error, they must be plain, in the folder and within the limit.
+func run(ctx context.Context, t *testing.T, data []byte, most int64) (list string, result error) {
+	t.Helper()
+	dir := t.TempDir()
+	check(t, os.Mkdir(filepath.Join(dir, "in"), 0o700))
+	root, err := os.OpenRoot(filepath.Join(dir, "in"))
+	check(t, err)
+	defer root.Close()
+	result = Into(ctx, root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), most)
+
+	check(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err != nil || info.IsDir() {
+			return err
+		}
+		name, isInside := strings.CutPrefix(path, root.Name()+"/")
+		if most -= info.Size(); !isInside || most < 0 || info.Mode()&^0o444 != 0 {
+			return fmt.Errorf("%s has the mode %v and %d bytes", path, info.Mode(), info.Size())
+		}
+		content, err := os.ReadFile(path)
+		list += name + "=" + string(content)
+		return err
+	}))
+	return list, result
+}
+
+func validFiles(t testing.TB) map[string][]byte {
+	plain := tarOf(t, tar.Header{Typeflag: tar.TypeXGlobalHeader}, tar.Header{Name: "./"}, file("./a/b"),
+		tar.Header{Name: "a/"})
+	bz, err := base64.StdEncoding.DecodeString(tarBzip2)
+	check(t, err)
+	return map[string][]byte{"tar": plain, "gzip": gzipOf(t, plain), "bzip2": bz, "zip": zipOf(t, "a/b", 0o777)}
+}
+
+func TestFormats(t *testing.T) {
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for name, data := range validFiles(t) {
+		if list, err := run(t.Context(), t, data, 3); list != "a/b=xxx" || err != nil {
+			t.Errorf("%s: %q, %v", name, list, err)
+		}
+		if _, err := run(t.Context(), t, data, 2); !errors.Is(err, ErrTooLarge) || errors.Is(err, ErrInvalid) {
+			t.Errorf("%s over the limit: %v", name, err)
+		}
+		if list, err := run(cancelled, t, data, 3); list != "" || !errors.Is(err, context.Canceled) {
+			t.Errorf("%s cancelled: %q, %v", name, list, err)
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	special := func(kind byte) []byte { return tarOf(t, tar.Header{Name: "a", Typeflag: kind, Linkname: "/etc"}) }
+	badSum := gzipOf(t, append(tarOf(t, file("a")), make([]byte, 10240)...))
+	badSum[len(badSum)-5]++
+	for words, files := range map[string][][]byte{
+		`contain ".."`: {tarOf(t, file("../a")), tarOf(t, file("/a")), zipOf(t, "a/../../b", 0)},
+		"backslash":    {zipOf(t, `..\a`, 0), zipOf(t, "a\x00", 0), zipOf(t, "a\nb", 0)},
+		"too long":     {zipOf(t, strings.Repeat("a/", 40)+"a", 0), zipOf(t, strings.Repeat("a", 256), 0)},
+		"no links": {
+			special(tar.TypeSymlink), special(tar.TypeLink), special(tar.TypeChar), special(tar.TypeBlock),
+			special(tar.TypeFifo), zipOf(t, "a", fs.ModeSymlink), zipOf(t, "a", fs.ModeDevice),
+		},
+		"used twice":     {tarOf(t, file("a"), file("./a")), tarOf(t, file("a"), file("a/b")), zipOf(t, "", 0)},
+		"100 times":      {gzipOf(t, tarOf(t, file("a"), tar.Header{Name: "b", Size: smallSize}))},
+		"100000 files":   {bytes.Repeat(tarOf(t, tar.Header{Name: "a/"}), maxEntries+1)},
+		"unknown format": {nil, []byte("text"), gzipOf(t, []byte("text"))},
+		"checksum":       {badSum, bytes.Replace(zipOf(t, "a", 0), []byte("xxx"), []byte("xyx"), 1)},
+		"unexpected EOF": {tarOf(t, tar.Header{Name: "a", Size: 1000})},
+	} {
+		for i, data := range files {
+			if _, err := run(t.Context(), t, data, 1<<40); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
+				t.Errorf("%s, file %d: %v", words, i, err)
+			}
+		}
+	}
+}
+
+func FuzzInto(f *testing.F) {
+	for _, data := range validFiles(f) {
+		f.Add(data)
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		_, err := run(t.Context(), t, data, 1000)
+		if err != nil && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrTooLarge) {
+			t.Errorf("a file causes an error of the site: %v", err)
+		}
+	})
+}
