@@ -29,8 +29,7 @@ var (
 )
 
 const (
-	maxEntries = 100_000 // files and folders
-	maxRatio   = 100     // of unpacked to packed bytes
+	maxRatio = 100 // of unpacked to packed bytes
 	// smallSize is the number of unpacked bytes up to which the ratio does not matter. Masks compress very well.
 	smallSize = 64 << 20
 	maxPath   = 1024 // bytes
@@ -39,8 +38,11 @@ const (
 	// maxZipIndex limits the list of entries of a zip file in bytes, because all of it is kept in memory.
 	maxZipIndex = 32 << 20
 	// maxTarHeaders limits the bytes of a tar file that are not content.
-	maxTarHeaders = maxEntries * 4096
+	maxTarHeaders = 400 << 20
 )
+
+// maxEntries limits the number of files and folders. Tests lower it.
+var maxEntries = 100_000
 
 var errTooMany = fmt.Errorf("it has more than %d files and folders", maxEntries)
 

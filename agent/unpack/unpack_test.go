@@ -111,6 +111,9 @@ func TestFormats(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
+	defer func(n int) { maxEntries = n }(maxEntries)
+	maxEntries = 5
+
 	special := func(kind byte) []byte { return tarOf(t, tar.Header{Name: "a", Typeflag: kind, Linkname: "/etc"}) }
 	badSum := gzipOf(t, append(tarOf(t, file("a")), make([]byte, 10240)...))
 	badSum[len(badSum)-5]++
@@ -122,12 +125,12 @@ func TestRefusals(t *testing.T) {
 			special(tar.TypeSymlink), special(tar.TypeLink), special(tar.TypeChar), special(tar.TypeBlock),
 			special(tar.TypeFifo), zipOf(t, "a", fs.ModeSymlink), zipOf(t, "a", fs.ModeDevice),
 		},
-		"used twice":     {tarOf(t, file("a"), file("./a")), tarOf(t, file("a"), file("a/b")), zipOf(t, "", 0)},
-		"100 times":      {gzipOf(t, tarOf(t, file("a"), tar.Header{Name: "b", Size: smallSize}))},
-		"100000 files":   {bytes.Repeat(tarOf(t, tar.Header{Name: "a/"}), maxEntries+1)},
-		"unknown format": {nil, []byte("text"), gzipOf(t, []byte("text"))},
-		"checksum":       {badSum, bytes.Replace(zipOf(t, "a", 0), []byte("xxx"), []byte("xyx"), 1)},
-		"unexpected EOF": {tarOf(t, tar.Header{Name: "a", Size: 1000})},
+		"used twice":        {tarOf(t, file("a"), file("./a")), tarOf(t, file("a"), file("a/b")), zipOf(t, "", 0)},
+		"100 times":         {gzipOf(t, tarOf(t, file("a"), tar.Header{Name: "b", Size: smallSize}))},
+		"files and folders": {bytes.Repeat(tarOf(t, tar.Header{Name: "a/"}), 6), zipOf(t, "a/b/c/d/e/f", 0)},
+		"unknown format":    {nil, []byte("text"), gzipOf(t, []byte("text"))},
+		"checksum":          {badSum, bytes.Replace(zipOf(t, "a", 0), []byte("xxx"), []byte("xyx"), 1)},
+		"unexpected EOF":    {tarOf(t, tar.Header{Name: "a", Size: 1000})},
 	} {
 		for i, data := range files {
 			if _, err := run(t.Context(), t, data, 1<<40); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
