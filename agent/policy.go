@@ -15,6 +15,7 @@ import (
 	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/agent/policy"
+	"consort/agent/software"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -193,23 +194,24 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		return attempt.Permission{}, err
 	}
 
-	permission := permissionOf(now, d)
+	permission, err := permissionOf(now, d)
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), placementOf(rule)
-	return permission, nil
+	return permission, err
 }
 
 // permissionOf returns what a policy gives to a code under any rule.
-func permissionOf(p *policy.Policy, d *definition.Definition) attempt.Permission {
-	var software []string
+func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permission, error) {
+	var names []string
 	for _, s := range d.Software {
-		software = append(software, s.Name)
+		names = append(names, s.Name)
 	}
-	installed, image := p.Installed(software...)
+	installed, image := p.Installed(names...)
+	setup, err := software.Choose(p, d.Software)
 	return attempt.Permission{
-		Software: installed, Image: image, Variables: p.Variables(software...),
+		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup,
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
-	}
+	}, err
 }
 
 // policySummary is what a poll reports about the policy, so that the coordinators lease no job that it refuses.
@@ -221,6 +223,7 @@ type policySummary struct {
 	data       []string          // URLs of the data folders
 	tags       []string          // words by which users choose sites
 	software   map[string]string // declared versions by name
+	containers []string          // features
 	drain      bool              // true: no job is accepted
 	problem    string            // why
 }
@@ -246,7 +249,7 @@ func (p *policyFile) summary() policySummary {
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		data: now.DataURLs(), software: now.Versions()}
+		data: now.DataURLs(), software: now.Versions(), containers: now.Containers()}
 }
 
 // describePolicyError describes an error in the policy for people at other sites. It names the place of the first

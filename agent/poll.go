@@ -161,9 +161,14 @@ func (a *Agent) reportPolicy() {
 func isDoubled[T int | int64](now, before T) bool { return now > before && now/2 >= before }
 
 func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
+	capabilities := func(p batch.Placement) siteapi.Capabilities {
+		c := a.capabilities(p)
+		c.Features = append(c.Features, ready.containers...)
+		return c
+	}
 	r := &siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: a.boot, Version: a.cfg.Version, BatchSystem: a.cfg.Batch.System,
-		WorkFolderID: a.rt.WorkFolderID, Capabilities: a.capabilities(batch.Placement{}),
+		WorkFolderID: a.rt.WorkFolderID, Capabilities: capabilities(batch.Placement{}),
 		Free: a.freeCapacity(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
 		Data: ready.data, Attempts: []siteapi.AttemptInfo{},
@@ -172,7 +177,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes
 	for i, p := range ready.placements {
 		if p.Partition != "" {
-			r.Accepts[i].Capabilities = new(a.capabilities(p))
+			r.Accepts[i].Capabilities = new(capabilities(p))
 		}
 	}
 

@@ -52,7 +52,7 @@ func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
 	a.rt = a.newRuntime()
 	a.rt.Dir, a.rt.SlotFreed = job.Dir, func() {}
 	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
-		return permissionOf(job.Policy, d), nil
+		return permissionOf(job.Policy, d)
 	}
 	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
 		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,

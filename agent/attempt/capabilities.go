@@ -80,10 +80,5 @@ func MissingCapability(d *definition.Definition, lease *siteapi.Lease, has sitea
 	case d.Run.Launcher != "" && !slices.Contains(has.Features, siteapi.FeatureMPI):
 		return "it needs MPI, which the site does not start"
 	}
-	for _, s := range d.Software {
-		if s.Image != "" && !slices.Contains(has.Features, siteapi.FeatureContainer) {
-			return "it needs a container, and the site has none"
-		}
-	}
 	return ""
 }

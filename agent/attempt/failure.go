@@ -128,6 +128,9 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 	if exit, err := batch.ReadExit(a.dir.meta()); err == nil && exit.Error != "" {
 		return failf(definition.ClassSiteTransient, "%s", exit.Problem())
 	}
+	if err := a.checkLaunched(); err != nil {
+		return err
+	}
 
 	class := d.ExitClass(code)
 	if class == definition.ClassOK {

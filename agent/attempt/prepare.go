@@ -168,9 +168,10 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 	values.Inputs = in.paths
+	permission.Setup.Mount(in.dataFolders)
 
 	askedVersions, reports := versionCommands(bundle.Definition, permission.Software)
-	argv, configs, err := a.writeJobFiles(bundle, values, permission.Variables, reports)
+	argv, configs, err := a.writeJobFiles(ctx, bundle, values, &permission, reports)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +236,7 @@ func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 // writeJobFiles writes configuration, parameters and the wrapper. It returns the command line of the code, and what
 // provenance stores about the configuration.
 func (a *Attempt) writeJobFiles(
-	bundle *definition.Bundle, given definition.ArgvContext, site map[string]string, reports [][]string,
+	ctx context.Context, bundle *definition.Bundle, given definition.ArgvContext, site *Permission, reports [][]string,
 ) ([]string, []siteapi.Config, error) {
 	d := bundle.Definition
 	argv, err := d.Argv(given)
@@ -253,11 +254,15 @@ func (a *Attempt) writeJobFiles(
 		return nil, nil, err
 	}
 
-	env, err := a.environment(d, given, site, secrets)
+	env, err := a.environment(d, given, site.Variables, secrets)
 	if err != nil {
 		return nil, nil, err
 	}
-	return argv, configs, a.writeWrapper(d, given, argv, env, reports)
+	program := batch.Program{Args: argv, Env: env, Reports: reports}
+	if err := a.addLaunch(ctx, &program, d, site); err != nil {
+		return nil, nil, err
+	}
+	return argv, configs, a.writeWrapper(d, given, program)
 }
 
 // writeParameters writes the parameters; secret ones go to a file of their own. It reports whether there are any.
@@ -303,19 +308,12 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 	return configs[:min(len(configs), siteapi.MaxConfigs)], nil
 }
 
-func (a *Attempt) writeWrapper(
-	d *definition.Definition, given definition.ArgvContext, argv, env []string, reports [][]string,
-) error {
-	p := batch.Program{
-		Job: a.lease.Job, Epoch: a.lease.Epoch, Args: argv, Env: env,
-		WorkDir: a.dir.work(), Stdout: a.dir.metaFile(stdoutFile), Stderr: a.dir.metaFile(stderrFile),
-		Reports: reports, Variables: a.rt.Wrapper.Variables,
-	}
+// writeWrapper completes a program that has its commands and variables, and writes it.
+func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvContext, p batch.Program) error {
+	p.Job, p.Epoch, p.Variables = a.lease.Job, a.lease.Epoch, a.rt.Wrapper.Variables
+	p.WorkDir, p.Stdout, p.Stderr = a.dir.work(), a.dir.metaFile(stdoutFile), a.dir.metaFile(stderrFile)
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
-	}
-	if d.Run.Launcher != "" {
-		p.Args = slices.Concat(a.rt.Wrapper.MPI, argv)
 	}
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.dir.work(), stdin)

@@ -11,6 +11,7 @@ import (
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/agent/policy"
+	"consort/agent/software"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -78,6 +79,7 @@ type Permission struct {
 	MaxUnpacked int64         // bytes of one input after it is unpacked
 
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
+	Setup     software.Setup     // how the code gets its software
 	Placement batch.Placement    // where the batch system runs the job
 	Image     string             // digest of the container image that the code runs in, for provenance
 }

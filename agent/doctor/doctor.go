@@ -3,6 +3,7 @@
 //
 //   - network.go: the coordinators
 //   - site.go: files, disk and batch system
+//   - software.go: modules, conda environments and containers
 package doctor
 
 import (

@@ -127,9 +127,9 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		all = append(all, Result{Check: f.Subject, OK: f.Problem == "", Detail: f.Detail, Problem: f.Problem, Fix: f.Fix})
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
+	trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
 	defer cancel()
-	output, err := system.RunTrial(ctx, trialCommand(site))
+	output, err := system.RunTrial(trial, trialCommand(site))
 	switch {
 	case errors.Is(err, agent.ErrNotShared):
 		return append(all, ok("trial job", "it ran"), problem("work folder", err.Error(),
@@ -138,7 +138,8 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		return append(all, problem("trial job", err.Error(), "run a small job by hand as this account. If the queue is "+
 			"long, repeat this check with a larger --wait"))
 	}
-	return append(all, readTrial(site, output)...)
+	all = append(all, readTrial(site, output)...)
+	return append(all, checkSoftware(ctx, cfg, site)...)
 }
 
 // trialScript prints what a job sees, one word and a value in each line. Its arguments are the key, the home folder of

@@ -11,13 +11,10 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"consort/shared/config"
 	"consort/shared/ids"
@@ -47,14 +44,8 @@ type Policy struct {
 	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
-}
 
-// Software is the installation of a software that definitions name.
-type Software struct {
-	Path        []string          `toml:"path,omitempty"`        // absolute directories, put in front of PATH
-	Environment map[string]string `toml:"environment,omitempty"` // more variables
-	Version     string            `toml:"version,omitempty"`     // installed version; jobs that need another one are refused
-	Image       string            `toml:"image,omitempty"`       // digest of its container image, for provenance
+	ModulesInit string `toml:"modules_init,omitempty"` // script that defines the command module
 }
 
 // Rule allows one definition. A request must satisfy every clause of at least one rule.
@@ -287,6 +278,11 @@ func describeDuration(d time.Duration) string {
 
 var variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
+// MaySet reports whether a site may set an environment variable for codes.
+func MaySet(name string) bool {
+	return variablePattern.MatchString(name) && !strings.HasPrefix(name, "CONSORT_")
+}
+
 // problem is one mistake in a policy. The key is a path as in config.Error.
 type problem struct{ key, text string }
 
@@ -308,66 +304,7 @@ func (p *Policy) problems() []problem {
 	all = append(all, p.Fetch.problems()...)
 	all = append(all, dataProblems(p.Data)...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
-	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
-		key, software := "software."+name, p.Software[name]
-		if !ids.ValidName(name) {
-			all = append(all, problem{key, "not a valid name of a software"})
-		}
-		for i, dir := range software.Path {
-			if !filepath.IsAbs(dir) || strings.ContainsAny(dir, ":\x00") {
-				all = append(all,
-					problem{fmt.Sprintf("%s.path[%d]", key, i), fmt.Sprintf("%q is not an absolute path without colons", dir)})
-			}
-		}
-		all = append(all, environmentProblems(key+".environment", software.Environment)...)
-		if !printable(software.Version) {
-			all = append(all, problem{key + ".version", fmt.Sprintf("a version is at most %d printable characters", maxVersion)})
-		}
-		if software.Image != "" && !imageDigest.MatchString(software.Image) {
-			all = append(all, problem{key + ".image", `a digest is "sha256:" and 64 hexadecimal digits in small letters`})
-		}
-	}
-	return all
-}
-
-// maxVersion is the greatest length in bytes of a software's version.
-const maxVersion = 100
-
-var imageDigest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-
-func printable(s string) bool {
-	return len(s) <= maxVersion && utf8.ValidString(s) &&
-		strings.IndexFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) < 0
-}
-
-// Installed returns the versions of the named software that are in the policy, and the digest of the first container
-// image.
-func (p *Policy) Installed(software ...string) (versions []siteapi.Software, image string) {
-	for _, name := range software {
-		s := p.Software[name]
-		if s.Version != "" {
-			versions = append(versions, siteapi.Software{Name: name, Version: s.Version})
-		}
-		if image == "" {
-			image = s.Image
-		}
-	}
-	return versions, image
-}
-
-// Versions returns the versions of all software that has one in the policy, by name.
-func (p *Policy) Versions() map[string]string {
-	var versions map[string]string
-	for name, s := range p.Software {
-		if s.Version == "" {
-			continue
-		}
-		if versions == nil {
-			versions = map[string]string{}
-		}
-		versions[name] = s.Version
-	}
-	return versions
+	return append(all, p.softwareProblems()...)
 }
 
 func tagProblems(tags []string) []problem {
@@ -425,28 +362,11 @@ func environmentProblems(key string, env map[string]string) []problem {
 	var all []problem
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		switch {
-		case !variablePattern.MatchString(name) || strings.HasPrefix(name, "CONSORT_"):
+		case !MaySet(name):
 			all = append(all, problem{key + "." + name, "not the name of a variable that a policy may set"})
 		case strings.IndexByte(env[name], 0) >= 0:
 			all = append(all, problem{key + "." + name, "the value has a NUL byte"})
 		}
 	}
 	return all
-}
-
-// Variables returns the environment variables that the site sets for a code which needs the named software: those of
-// the policy, then those of each software, whose directories are in front of PATH. Software that is not in the policy
-// must be in the ordinary PATH.
-func (p *Policy) Variables(software ...string) map[string]string {
-	env := map[string]string{"PATH": DefaultPath}
-	maps.Copy(env, p.Environment)
-
-	for _, name := range software {
-		s := p.Software[name]
-		maps.Copy(env, s.Environment)
-		if len(s.Path) > 0 {
-			env["PATH"] = strings.Join(append(slices.Clone(s.Path), env["PATH"]), ":")
-		}
-	}
-	return env
 }

@@ -113,6 +113,9 @@ func Features(d *definition.Definition) []string {
 		all = append(all, siteapi.FeatureUnpack)
 	}
 	for _, s := range d.Software {
+		if s.Image != "" {
+			all = append(all, siteapi.FeatureImage(s.Name, s.ImageDigest()))
+		}
 		if s.Version != "" {
 			all = append(all, softwarePrefix+s.Name+" "+s.Version)
 		}

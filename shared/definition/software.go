@@ -116,3 +116,11 @@ func isZero(c byte) bool      { return c == '0' }
 func isDigit(c byte) bool     { return c >= '0' && c <= '9' }
 func isSeparator(c byte) bool { return c == '.' || c == '_' || c == '+' || c == '-' }
 func isWord(c byte) bool      { return !isDigit(c) && !isSeparator(c) }
+
+// ImageDigest returns the digest at the end of Image, such as "sha256:…", or "".
+func (s Software) ImageDigest() string {
+	if i := strings.LastIndex(s.Image, "sha256:"); i >= 0 {
+		return s.Image[i:]
+	}
+	return ""
+}

@@ -145,3 +145,12 @@ type ConfirmRequest struct {
 type ConfirmResponse struct {
 	Confirmed []AttemptRef `json:"confirmed"`
 }
+
+// FeatureImage returns the feature of a site that has a software in a container. With a digest, it has exactly that
+// image. Users read it after "it cannot run".
+func FeatureImage(software, digest string) string {
+	if digest == "" {
+		return software + " in a container"
+	}
+	return software + " in the image " + digest
+}

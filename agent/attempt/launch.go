@@ -1,0 +1,58 @@
+package attempt
+
+import (
+	"context"
+	"slices"
+
+	"consort/agent/batch"
+	"consort/agent/software"
+	"consort/shared/definition"
+)
+
+// launchFile in meta/ is emptied just before the code starts. So a module or container that fails is not taken for the
+// code, whose definition may even count that exit code as a success.
+const launchFile = "launching"
+
+var markLaunched = []string{"/bin/sh", "-c", `: >../meta/` + launchFile + ` && exec "$@"`, "consort"}
+
+// addLaunch puts modules, MPI launcher and container before the commands of a program.
+func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
+	launch, err := site.Setup.Launch(ctx, software.Job{
+		Dir: string(a.dir), Env: p.Env, GPUs: a.lease.Resources.GPUs > 0,
+	})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return a.softwareFailure(err.Error())
+	}
+
+	if !launch.IsEmpty() {
+		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
+			return preparationFailure(err)
+		}
+		p.Args = slices.Concat(markLaunched, p.Args)
+	}
+	var launcher []string
+	if d.Run.Launcher != "" {
+		launcher = a.rt.Wrapper.MPI
+	}
+	p.Args = launch.Command(launcher, p.Args)
+	for i, report := range p.Reports {
+		p.Reports[i] = launch.Report(report)
+	}
+	return nil
+}
+
+// checkLaunched returns a Failure if a job has ended before the start of its code.
+func (a *Attempt) checkLaunched() error {
+	if len(a.dir.readEnd(launchFile, 1, false)) == 0 {
+		return nil
+	}
+	return a.softwareFailure(a.errorMessage())
+}
+
+// softwareFailure allows another attempt, because another node or site may have the software.
+func (a *Attempt) softwareFailure(reason string) error {
+	return failf(definition.ClassSiteTransient, "site %s could not provide the software%s", a.rt.Site, reasonSuffix(reason))
+}

@@ -1,0 +1,40 @@
+# Arguments: pairs of a step and its value, then --, then a command. The site's scripts run in this shell, so all names
+# have a prefix.
+consort_fail() {
+	echo "$1 on $HOSTNAME"
+	exit 126
+}
+
+consort_source() {
+	local consort_file=$1
+	shift
+	. "$consort_file"
+}
+
+consort_init() {
+	[ -n "$1" ] || set -- /etc/profile.d/{z00_lmod,lmod,modules}.sh
+	while [ $# -gt 1 ] && [ ! -r "$1" ]; do shift; done
+	# Lmod's script does nothing in a batch job, because it expects the variables of a login.
+	SLURM_NODELIST= PBS_NODEFILE= consort_source "$1"
+	command -v module >/dev/null || consort_fail "the command module is missing (see modules_init in the policy)"
+}
+
+consort_load() { module load "$1" || consort_fail "the module $1 cannot be loaded"; }
+
+consort_set() { export "$1"; }
+
+consort_conda() {
+	[ -d "$1/conda-meta" ] || consort_fail "$1 is no conda environment"
+	export CONDA_PREFIX=$1 CONDA_DEFAULT_ENV=$1 PATH=$1/bin:$PATH
+	for consort_script in "$1"/etc/conda/activate.d/*.sh; do
+		[ ! -e "$consort_script" ] || consort_source "$consort_script"
+	done
+}
+
+consort_work=$PWD
+while [ "$1" != -- ]; do
+	"consort_$1" "$2" </dev/null >&2 # standard input and output belong to the code
+	shift 2
+done
+shift
+cd "$consort_work" && exec -- "$@"

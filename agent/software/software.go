@@ -1,0 +1,160 @@
+// Package software turns the software that a definition names into commands that start its code: with the modules and
+// conda environments of the site, or in its container. The site's policy says which. All of that happens on the compute
+// node, whose modules may differ from those of the agent's machine.
+package software
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/agent/policy"
+	"consort/shared/definition"
+)
+
+// Setup is how a site provides all software of one definition. The zero value changes no command.
+type Setup struct {
+	modulesInit string
+	modules     []string
+	conda       []string
+	container   policy.Software // its Container is empty if there is none
+}
+
+// Choose returns the Setup for the software of a definition, or why the site cannot provide it.
+func Choose(p *policy.Policy, needed []definition.Software) (Setup, error) {
+	s := Setup{modulesInit: p.ModulesInit}
+	var inside, outside string // names
+	for _, need := range needed {
+		has := p.Software[need.Name]
+		if err := checkImage(need, has); err != nil {
+			return s, err
+		}
+		s.modules = append(s.modules, has.Modules...)
+		if has.Conda != "" && !slices.Contains(s.conda, has.Conda) {
+			s.conda = append(s.conda, has.Conda)
+		}
+
+		switch {
+		case has.Container != "" && inside == "":
+			inside, s.container = need.Name, has
+		case has.Container != "" && has.Image == s.container.Image:
+			s.container.Path = slices.Concat(has.Path, s.container.Path)
+			s.Mount(has.Bind)
+		case has.NeedsSetup() || len(has.Path) > 0:
+			outside = need.Name
+		}
+	}
+	if inside != "" && outside != "" {
+		return s, fmt.Errorf("the code needs %s and %s, but the site has only the first in that container", inside, outside)
+	}
+	return s, nil
+}
+
+func checkImage(need definition.Software, has policy.Software) error {
+	if need.Image != "" && has.Container == "" {
+		return fmt.Errorf("the code needs %s in a container, and the site has none for it", need.Name)
+	}
+	if wanted := cmp.Or(need.ImageDigest(), has.Image); wanted != has.Image {
+		return fmt.Errorf("the code needs the image %s of %s, and the site has %s", wanted, need.Name, has.Image)
+	}
+	return nil
+}
+
+// Mount adds folders of the site to those that a container gets.
+func (s *Setup) Mount(dirs []string) { s.container.Bind = slices.Concat(s.container.Bind, dirs) }
+
+// Job is what a container must know about a job.
+type Job struct {
+	Dir  string   // has the folders work and tmp
+	Env  []string // of the code, as NAME=value
+	GPUs bool
+}
+
+// Launch has the commands that come before that of a code. Each ends by starting its last arguments. An MPI launcher
+// belongs between them: it may come from a module, and each task has a container of its own.
+type Launch struct {
+	Activate []string // loads modules and conda environments
+	Enter    []string // starts the container
+}
+
+// IsEmpty reports whether the code starts directly.
+func (l Launch) IsEmpty() bool { return len(l.Activate)+len(l.Enter) == 0 }
+
+// Command returns the whole command line. launcher may be empty.
+func (l Launch) Command(launcher, argv []string) []string {
+	return slices.Concat(l.Activate, launcher, l.Enter, argv)
+}
+
+// Report is Command for a program that prints a version. Only its own messages are kept, because those of modules and
+// runtimes have versions too.
+func (l Launch) Report(argv []string) []string {
+	if l.IsEmpty() {
+		return argv
+	}
+	redirect := func(to string) []string { return []string{"/bin/sh", "-c", `exec "$@" 2>` + to, "consort"} }
+	return slices.Concat(redirect("/dev/null"), l.Activate, l.Enter, redirect("&1"), argv)
+}
+
+// Launch returns the commands for a job. It fails if the image is not the pinned one.
+func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
+	l.Activate = s.activate()
+	if s.container.Container != "" {
+		l.Enter, err = enter(ctx, s.container, job)
+	}
+	return l, err
+}
+
+//go:embed activate.bash
+var activateScript string
+
+func (s Setup) activate() []string {
+	var steps []string
+	if len(s.modules) > 0 {
+		steps = append(steps, "init", s.modulesInit)
+	}
+	for _, name := range s.modules {
+		steps = append(steps, "load", name)
+	}
+	for _, prefix := range s.conda {
+		variables := condaVariables(prefix)
+		for _, name := range slices.Sorted(maps.Keys(variables)) {
+			steps = append(steps, "set", name+"="+variables[name])
+		}
+		steps = append(steps, "conda", prefix)
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	return slices.Concat([]string{"/bin/bash", "--norc", "-c", activateScript, "consort"}, steps, []string{"--"})
+}
+
+// condaVariables returns what packages and "conda env config vars" have set. Most environments have none of these files.
+func condaVariables(prefix string) map[string]string {
+	var state struct {
+		Variables map[string]string `json:"env_vars"`
+	}
+	files, _ := filepath.Glob(filepath.Join(prefix, "etc/conda/env_vars.d/*"))
+	for _, file := range files {
+		_ = readJSON(file, &state.Variables)
+	}
+	_ = readJSON(filepath.Join(prefix, "conda-meta/state"), &state)
+	maps.DeleteFunc(state.Variables, func(_, value string) bool { return value == "***unset***" })
+	return state.Variables
+}
+
+func readJSON(path string, into any) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
