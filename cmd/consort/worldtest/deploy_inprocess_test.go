@@ -47,7 +47,8 @@ func newSite(t *testing.T, site agent.EnrolConfig) *world {
 		Dir: filepath.Join(p.dir, "coordinator"), HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0",
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS},
 			{Name: p.definitions, FS: os.DirFS(p.definitions)}}, LocalOnly: true,
-		Auth: auth.Config{Anonymous: true, AnonymousOperator: true}, Version: "test", ReportTime: time.Nanosecond,
+		Auth:    auth.Config{Anonymous: true, AnonymousOperator: true, AnonymousAuthor: true},
+		Version: "test", ReportTime: time.Nanosecond,
 		Logger: slog.New(slog.NewTextHandler(&p.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	p.world.start, p.world.stop, p.world.readLogs = p.start, p.stop, p.log.String

@@ -1,0 +1,186 @@
+package worldtest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"consort/agent"
+	"consort/agent/batch/slurm/slurmtest"
+	"consort/agent/doctor"
+	"consort/agent/policy"
+	"consort/shared/definition"
+	"consort/shared/testenv"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// skyDefinition needs the software sky. It gets a name, more keys of that software, resources, and more keys of [run].
+const skyDefinition = `format = 1
+name = %q
+version = "1.0.0"
+title = "Reports what it got"
+files = ["report.sh"]
+software = [{ name = "sky", report = ["sky"]%s }]
+resources = { memory = "256 MiB"%s }
+retry = { max = 0 }
+
+[[input]]
+name = "image"
+multiplicity = "0..1"
+
+[run]
+script = "report.sh"
+command = ["sh", "{script}", "{input.image}"]
+%s
+
+[[output]]
+name = "report"
+main = true
+file = "*.txt"
+multiplicity = "1..*"
+content_type = "text/plain"
+`
+
+const skyScript = `exec >"$SLURM_PROCID.txt"
+. /etc/os-release
+echo "$(sky) at $(command -v sky) from $SKY_FROM on $NAME"
+echo "task $SLURM_PROCID in $PWD with modules $LOADEDMODULES"
+[ -z "$CONDA_PREFIX" ] || python -c 'import erfa; print(erfa.__file__)'
+cat "$CONSORT_PARAMS" "$@" && : >"$HOME/a" && : >"$TMPDIR/a"
+`
+
+// TestSoftware runs one definition in a real Slurm, while the site provides its software in different ways.
+func TestSoftware(t *testing.T) {
+	testenv.Need(t, "modulecmd", "ch-run", "umoci", "busybox")
+	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, NoAccounting: true})
+	t.Setenv("SLURM_CONF", cluster.ConfFile)
+	w := newSite(t, agent.EnrolConfig{Work: filepath.Join(cluster.Dir, "work"), Batch: agent.Batch{System: "slurm"}})
+	w.userIn(t).publishSky("sky", "", "", "")
+
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"bin/sky": {Data: []byte("#!/bin/sh\necho sky 2.2\n"), Mode: 0o755},
+		"modules/sky/2": {Data: []byte("#%Module\nputs stderr {loading gcc 12.1}\nprepend-path PATH " + dir +
+			"/bin\nsetenv SKY_FROM module\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	t.Run("modules", func(t *testing.T) { w.userIn(t).checkModules(dir) })
+	t.Run("conda", func(t *testing.T) { w.userIn(t).checkConda(dir) })
+	t.Run("container", func(t *testing.T) { w.userIn(t).checkContainer(dir) })
+}
+
+func (u *user) checkModules(dir string) {
+	sky := policy.Software{Modules: []string{"sky/2"}, Environment: map[string]string{"MODULEPATH": dir + "/modules"}}
+	u.provideSky(sky)
+	job := u.run("sky")
+	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2")
+	u.wantParts(u.mustGet(jobPath(job, "/provjson")), "sky 2.2")
+
+	sky.Modules = []string{"sky/9"}
+	u.provideSky(sky)
+	u.wantError(u.run("sky"), "site here could not provide the software: the module sky/9 cannot be loaded")
+	u.wantParts(u.doctorOfSky().Problem, "the module sky/9 cannot be loaded")
+}
+
+func (u *user) checkConda(dir string) {
+	prefix := os.Getenv("CONSORT_CONDA_PREFIX")
+	if prefix == "" {
+		testenv.Skip(u, "needs the environment of the recipe for conda: name its folder in CONSORT_CONDA_PREFIX")
+	}
+	u.provideSky(policy.Software{Conda: prefix, Path: []string{dir + "/bin"}})
+	u.wantReport(u.run("sky"), 0, "sky 2.2 at "+dir+"/bin/sky", prefix+"/lib/python3.12/site-packages/erfa/")
+}
+
+func (u *user) checkContainer(dir string) {
+	out, err := exec.Command("sh", "testdata/make-image.sh", dir).CombinedOutput()
+	if err != nil {
+		u.Fatalf("%v: %s", err, out)
+	}
+	digest, other := strings.TrimSpace(string(out)), "sha256:"+strings.Repeat("0", 64)
+	u.publishSky("pinned", `, image = "sky@`+digest+`"`, ", nodes = 2, tasks = 2", `launcher = "mpi"`)
+
+	sky := policy.Software{Container: policy.Charliecloud, From: dir + "/sky", Image: other}
+	u.provideSky(sky)
+	pinned := u.run("pinned")
+	u.wantError(u.run("sky"), "has the digest "+digest+", but the policy pins "+other)
+	eventually(u, "the job says why it waits", func() error {
+		if text := u.mustGet(jobPath(pinned, "")); !strings.Contains(text, "it cannot run sky in the image "+digest) {
+			return errors.New(text)
+		}
+		return nil
+	})
+
+	if err := os.Mkdir(dir+"/sky/rootfs/consort", 0o755); err != nil {
+		u.Fatal(err)
+	}
+	sky.Image = digest
+	u.provideSky(sky)
+	job := u.run("sky")
+	const inImage = "sky 3.3 at /opt/sky/sky from image on sky-image"
+	u.wantReport(job, 0, inImage, "in /consort/work")
+	u.wantParts(u.mustGet(jobPath(job, "/provjson")), digest, "sky 3.3")
+	u.wantReport(pinned, 1, inImage, "task 1")
+	if r := u.doctorOfSky(); !r.OK {
+		u.Errorf("%+v", r)
+	}
+}
+
+func (u *user) publishSky(name, software, resources, run string) {
+	u.Helper()
+	bundle, err := definition.Load(fstest.MapFS{
+		definition.MainFile: {Data: fmt.Appendf(nil, skyDefinition, name, software, resources, run)},
+		"report.sh":         {Data: []byte(skyScript)},
+	}, ".")
+	if err == nil {
+		_, err = u.client.Publish(u.Context(), bundle, false)
+	}
+	if err != nil {
+		u.Fatal(err)
+	}
+}
+
+func (u *user) provideSky(s policy.Software) {
+	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": s}}
+	for _, name := range []string{"sky", "pinned"} {
+		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
+	}
+	writePolicy(u, filepath.Join(u.dir, "agent", "policy.toml"), p)
+}
+
+// doctorOfSky returns the result of the last check, which is that of the software.
+func (u *user) doctorOfSky() doctor.Result {
+	all := doctor.Run(u.Context(), doctor.Config{
+		ConfigFile: filepath.Join(u.dir, "agent", "agent.toml"), Version: "test", TrialTimeout: waitLimit,
+		Batch: func(c agent.Config) doctor.Batch { return agent.NewBatchCheck(c) },
+	})
+	u.wantParts(all[len(all)-1].Check, "software sky")
+	return all[len(all)-1]
+}
+
+func (u *user) wantReport(job userapi.Ref, task int, parts ...string) {
+	u.Helper()
+	u.wait(job, uws.Completed)
+	u.wantParts(u.mustGet(jobPath(job, fmt.Sprintf("/results/report/%d.txt", task))), parts...)
+}
+
+func (u *user) wantError(job userapi.Ref, part string) {
+	u.Helper()
+	u.wait(job, uws.Error)
+	u.wantParts(u.mustGet(jobPath(job, "")), part)
+}
+
+func (u *user) wantParts(text string, parts ...string) {
+	u.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			u.Errorf("%q is missing in %s", part, text)
+		}
+	}
+}
