@@ -117,14 +117,18 @@ func (u *user) checkContainer(dir string) {
 		return nil
 	})
 
-	if err := os.Mkdir(dir+"/sky/rootfs/consort", 0o755); err != nil {
+	data, err := os.MkdirTemp("/var/tmp", "archive") // the container has its own /tmp
+	defer os.RemoveAll(data)
+	err = errors.Join(err, os.Mkdir(dir+"/sky/rootfs/consort", 0o755), os.MkdirAll(dir+"/sky/rootfs"+data, 0o755))
+	if err != nil {
 		u.Fatal(err)
 	}
+	writeFile(u, data+"/m31", "from the archive")
 	sky.Image = digest
-	u.provideSky(sky)
-	job := u.run("sky")
+	u.provideSky(sky, policy.Data{URL: "https://archive.example/", Path: data})
+	job := u.run("sky", "image", "https://archive.example/m31")
 	const inImage = "sky 3.3 at /opt/sky/sky from image on sky-image"
-	u.wantReport(job, 0, inImage, "in /consort/work")
+	u.wantReport(job, 0, inImage, "in /consort/work", "from the archive")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), digest, "sky 3.3")
 	u.wantReport(pinned, 1, inImage, "task 1")
 	if r := u.doctorOfSky(); !r.OK {
@@ -146,8 +150,8 @@ func (u *user) publishSky(name, software, resources, run string) {
 	}
 }
 
-func (u *user) provideSky(s policy.Software) {
-	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": s}}
+func (u *user) provideSky(s policy.Software, data ...policy.Data) {
+	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": s}, Data: data}
 	for _, name := range []string{"sky", "pinned"} {
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}
