@@ -209,7 +209,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permissio
 	installed, image := p.Installed(names...)
 	setup, err := software.Choose(p, d.Software)
 	return attempt.Permission{
-		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup,
+		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
 	}, err
 }

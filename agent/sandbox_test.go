@@ -31,6 +31,27 @@ cd - >/dev/null; echo fine >answer.txt`, w.dir, os.Getpid())))
 	}
 }
 
+func TestJobsCannotChangeDataAndSoftware(t *testing.T) {
+	testenv.Need(t, "bwrap")
+	w, data, conda := newWorld(t), t.TempDir(), t.TempDir()
+	more := fmt.Sprintf("[[data]]\nurl = 'https://a.example/'\npath = %q\n[software.a]\nconda = %q\n", data, conda)
+	if err := os.WriteFile(w.cfg.Policy, []byte(agenttest.AllowCode+more), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+	lease := w.c.Lease(agenttest.Code(fmt.Sprintf("touch %q/a %q/a; echo fine >answer.txt", data, conda)))
+	if got := string(w.c.WaitPhase(w.c.Queue(lease), "COMPLETED").Logs["stderr"]); strings.Count(got, "Read-only") != 2 {
+		t.Error(got)
+	}
+}
+
+func TestTrialInSandbox(t *testing.T) {
+	testenv.Need(t, "bwrap")
+	if out, err := NewBatchCheck(newWorld(t).cfg).RunTrial(t.Context(), []string{"echo", "a"}); out != "a\n" || err != nil {
+		t.Errorf("%q, %v", out, err)
+	}
+}
+
 // TestWarnsWithoutSandbox: the agent logs at its start what a job can do.
 func TestWarnsWithoutSandbox(t *testing.T) {
 	w := newWorld(t)

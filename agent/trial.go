@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/agent/jobfile"
 	"consort/shared/ids"
@@ -78,7 +79,7 @@ func (b *BatchCheck) open() (system batch.System, end func(), err error) {
 	}
 
 	var opened closers
-	agent := &Agent{cfg: b.cfg, logger: slog.New(slog.DiscardHandler)}
+	agent := &Agent{cfg: b.cfg, rt: new(attempt.Runtime), logger: slog.New(slog.DiscardHandler)}
 	system, err = batchSystems[b.cfg.Batch.System].open(agent, state, &opened)
 	end = func() { _ = errors.Join(opened.closeAll(), os.RemoveAll(state)) }
 	if err != nil {

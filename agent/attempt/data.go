@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"consort/agent/jobfile"
 	"consort/agent/policy"
@@ -60,7 +61,7 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 	switch {
 	case in.def.Unpack:
 		err = a.unpackInput(ctx, in, f)
-	case !a.rt.Sandboxed && staging.CanChange(f.Name()):
+	case !a.rt.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
 		// Through a link, a code that updates its input would change the site's file.
 		err = a.copyInput(ctx, in, f)
 	default:
@@ -68,6 +69,21 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 		err = jobfile.Link(string(a.dir), in.path, f.Name())
 	}
 	return placeFailure(ctx, in, err)
+}
+
+// readOnlyFolders returns the folders that a sandbox protects: the linked ones, and all others of the policy.
+func (a *Attempt) readOnlyFolders(linked []string, site *Permission) []string {
+	if !a.rt.Sandboxed {
+		return linked
+	}
+	all := slices.Clone(linked)
+	for _, path := range site.ReadOnly {
+		if root, err := staging.OpenDataFolder(path, a.rt.Private); err == nil {
+			all = append(all, root.Name())
+			root.Close()
+		}
+	}
+	return all
 }
 
 // maxKeptResults is how many outputs of one attempt are put into the cache.

@@ -35,6 +35,7 @@ type input struct {
 	siteapi.Input
 	def        *definition.Input
 	permission *Permission
+	budget     *unpack.Budget
 	path       string // in the working directory, absolute
 
 	transfer   siteapi.Transfer
@@ -47,6 +48,7 @@ func (a *Attempt) placeInputs(
 ) (*placedInputs, error) {
 	placed := &placedInputs{paths: map[string][]string{}}
 	var all []*input
+	budget := &unpack.Budget{MaxBytes: permission.MaxUnpacked}
 	for i, in := range a.lease.Inputs {
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
@@ -55,7 +57,9 @@ func (a *Attempt) placeInputs(
 		}
 		at := inputPath(def, in, i)
 		placed.paths[def.Name] = append(placed.paths[def.Name], at)
-		all = append(all, &input{Input: in, def: def, permission: &permission, path: filepath.Join(a.dir.work(), at)})
+		all = append(all, &input{
+			Input: in, def: def, permission: &permission, budget: budget, path: filepath.Join(a.dir.work(), at),
+		})
 	}
 
 	g, gctx := errgroup.WithContext(ctx)
@@ -131,7 +135,7 @@ func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) erro
 		return err
 	}
 	defer dst.Close()
-	return unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.permission.MaxUnpacked)
+	return unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
 }
 
 // placeFailure returns what an error in placing an input means for the attempt, or nil if there is no error.

@@ -176,13 +176,13 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
-	staged := now()
+	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
 	return func(d *entryData) {
 		d.MayRun = true
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement = permission.Placement
 		d.Facts.Staged = staged
-		d.Facts.Transfers, d.DataFolders = in.transfers, in.dataFolders
+		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs = configs
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions
 	}, nil

@@ -76,7 +76,8 @@ type Permission struct {
 	MaxInput  int64             // bytes of one input that is fetched by its URL
 
 	Data        []policy.Data // folders with inputs that need not be fetched
-	MaxUnpacked int64         // bytes of one input after it is unpacked
+	MaxUnpacked int64         // bytes of all inputs that are unpacked
+	ReadOnly    []string      // folders with data and software that no job may change
 
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Setup     software.Setup     // how the code gets its software

@@ -41,6 +41,21 @@ func (p *Policy) DataURLs() (urls []string) {
 	return urls
 }
 
+// ReadOnlyFolders returns the data folders, conda environments and unpacked images.
+func (p *Policy) ReadOnlyFolders() (all []string) {
+	for _, d := range p.Data {
+		all = append(all, d.Path)
+	}
+	for _, s := range p.Software {
+		if s.Container == Charliecloud {
+			all = append(all, s.From)
+		} else if s.Conda != "" {
+			all = append(all, s.Conda)
+		}
+	}
+	return all
+}
+
 func dataProblems(data []Data) []problem {
 	if len(data) > siteapi.MaxURLPatterns {
 		return []problem{{"data", fmt.Sprintf("there are %d folders; the limit is %d", len(data), siteapi.MaxURLPatterns)}}

@@ -31,6 +31,8 @@ consort_conda() {
 	done
 }
 
+export USER=${USER:-$(/usr/bin/id -un)} # modules use it in paths
+export LOGNAME=$USER
 consort_work=$PWD
 while [ "$1" != -- ]; do
 	"consort_$1" "$2" </dev/null >&2 # standard input and output belong to the code

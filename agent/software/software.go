@@ -45,6 +45,7 @@ func Choose(p *policy.Policy, needed []definition.Software) (Setup, error) {
 			inside, s.container = need.Name, has
 		case has.Container != "" && has.Image == s.container.Image:
 			s.container.Path = slices.Concat(has.Path, s.container.Path)
+			s.container.Options = slices.Concat(s.container.Options, has.Options)
 			s.Mount(has.Bind)
 		case has.NeedsSetup() || len(has.Path) > 0:
 			outside = need.Name

@@ -19,6 +19,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 )
 
 var (
@@ -44,20 +45,34 @@ const (
 // maxEntries limits the number of files and folders. Tests lower it.
 var maxEntries = 100_000
 
-var errTooMany = fmt.Errorf("it has more than %d files and folders", maxEntries)
+var errTooMany = fmt.Errorf("the inputs have more than %d files and folders", maxEntries)
 
-// Into unpacks src into the empty folder dst. maxBytes limits the size of all files. The format is detected from the
-// content. It fails with ErrInvalid, ErrTooLarge, or an error of the context or the disk, and then leaves some files.
-func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, maxBytes int64) error {
+// Budget limits all inputs of one job together.
+type Budget struct {
+	MaxBytes int64 // of the unpacked files
+
+	mu               sync.Mutex
+	bytes, overRatio int64 // so far
+	entries          int
+}
+
+// Into unpacks src into the empty folder dst. The format is detected from the content. It fails with ErrInvalid,
+// ErrTooLarge, or an error of the context or the disk, and then leaves some files.
+func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	u := &unpacker{
-		dst: dst, isFolder: map[string]bool{".": true},
-		left: maxBytes, tooLarge: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, maxBytes),
+		dst: dst, isFolder: map[string]bool{".": true}, budget: b,
+		left: b.MaxBytes - b.bytes, tooLarge: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, b.MaxBytes),
 	}
-	if most := max(smallSize, maxRatio*src.Size()); most < maxBytes {
+	if most := max(smallSize-b.overRatio, maxRatio*src.Size()); most < u.left {
 		u.left, u.tooLarge = most, fmt.Errorf("its content is more than %d times as large as the file", maxRatio)
 	}
 
+	before := u.left
 	err := u.unpack(&source{ctx: ctx, r: src, left: math.MaxInt64})
+	b.bytes += before - u.left
+	b.overRatio += max(0, before-u.left-maxRatio*src.Size())
 	var disk *fs.PathError
 	switch {
 	case ctx.Err() != nil:
@@ -87,6 +102,7 @@ func (s *source) ReadAt(b []byte, offset int64) (int, error) {
 
 type unpacker struct {
 	dst      *os.Root
+	budget   *Budget
 	isFolder map[string]bool // for each path that was created
 	left     int64           // bytes that may still be written
 	tooLarge error           // when there are more
@@ -220,7 +236,7 @@ func (u *unpacker) reserve(name string, isFolder bool) error {
 	if _, exists := u.isFolder[name]; exists {
 		return errors.New("the name is used twice")
 	}
-	if len(u.isFolder) > maxEntries {
+	if u.budget.entries++; u.budget.entries > maxEntries {
 		return errTooMany
 	}
 	u.isFolder[strings.Clone(name)] = isFolder // name can be part of a large header

@@ -69,7 +69,7 @@ func run(ctx context.Context, t *testing.T, data []byte, most int64) (list strin
 	root, err := os.OpenRoot(filepath.Join(dir, "in"))
 	check(t, err)
 	defer root.Close()
-	result = Into(ctx, root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), most)
+	result = Into(ctx, root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), &Budget{MaxBytes: most})
 
 	check(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil || info.IsDir() {
@@ -135,6 +135,20 @@ func TestRefusals(t *testing.T) {
 		for i, data := range files {
 			if _, err := run(t.Context(), t, data, 1<<40); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
 				t.Errorf("%s, file %d: %v", words, i, err)
+			}
+		}
+	}
+}
+
+func TestInputsShareTheLimits(t *testing.T) {
+	data := zipOf(t, "a", 0)
+	for want, b := range map[error]*Budget{ErrTooLarge: {MaxBytes: 5}, errTooMany: {MaxBytes: 9, entries: maxEntries - 1}} {
+		for _, want := range []error{nil, want} {
+			root, err := os.OpenRoot(t.TempDir())
+			check(t, err)
+			defer root.Close()
+			if err := Into(t.Context(), root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), b); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func TestSoftware(t *testing.T) {
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"bin/sky": {Data: []byte("#!/bin/sh\necho sky 2.2\n"), Mode: 0o755},
 		"modules/sky/2": {Data: []byte("#%Module\nputs stderr {loading gcc 12.1}\nprepend-path PATH " + dir +
-			"/bin\nsetenv SKY_FROM module\n")},
+			"/bin\nsetenv SKY_FROM module\nsetenv SKY_USER $env(USER)\n")},
 	}); err != nil {
 		t.Fatal(err)
 	}
