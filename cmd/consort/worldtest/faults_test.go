@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"consort/agent/batch/slurm/slurmtest"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -32,33 +31,37 @@ type trial struct {
 	time    time.Duration // in which jobs are submitted and faults happen
 	work    time.Duration // longest time that a code works
 	kills   int           // of each program
-	outages int           // of each site: Slurm's controller is down, or the link is cut, in turns
+	outages int           // of each site: its controller is down, or the link is cut, in turns
 	outage  time.Duration // of a controller
 	cut     time.Duration // of a link
 }
 
 var (
 	shortTrial = trial{
-		jobs: 40, time: 20 * time.Second, work: 5 * time.Second,
+		jobs: 48, time: 20 * time.Second, work: 5 * time.Second,
 		kills: 1, outages: 1, outage: 15 * time.Second, cut: 15 * time.Second,
 	}
 	fullTrial = trial{
-		jobs: 500, time: 10 * time.Minute, work: 20 * time.Second,
+		jobs: 1000, time: 10 * time.Minute, work: 20 * time.Second,
 		kills: 25, outages: 4, outage: time.Minute, cut: 2 * time.Minute,
 	}
 )
 
-// TestFaults runs jobs at two sites with Slurm, while programs are killed, controllers are down, and links are cut. No
-// job may be lost or run twice, all results must be right, and nothing may be left at the sites.
+// trialDefinitions are the definitions of the jobs.
+var trialDefinitions = []string{"files", "cores", "upper", "broken"}
+
+// TestFaults runs jobs at three sites with Slurm, HTCondor and Grid Engine, while programs are killed, controllers are
+// down, and links are cut. No job may be lost or run twice, all results must be right, and nothing may be left at the
+// sites.
 func TestFaults(t *testing.T) {
 	tr := shortTrial
 	if *soak {
 		tr = fullTrial
 	}
 	t.Logf("%d jobs with the seed %d", tr.jobs, *seed)
-	s := newSlurmSites(t, "meudon", "nancay")
+	s := newFederation(t)
 	u := s.userIn(t)
-	jobs := planJobs(rand.New(rand.NewPCG(*seed, 1)), tr)
+	jobs := s.planJobs(rand.New(rand.NewPCG(*seed, 1)), tr)
 	faults := s.planFaults(t, rand.New(rand.NewPCG(*seed, 2)), tr)
 
 	start := time.Now()
@@ -87,25 +90,39 @@ func TestFaults(t *testing.T) {
 
 // plannedJob is a job of TestFaults.
 type plannedJob struct {
-	submit  time.Duration // when
-	abort   time.Duration // how long after that; 0: not at all
-	seconds float64       // how long it works
-	sizes   []int         // of its files, in bytes
-	fail    bool          // it fails at its first start
+	definition string
+	sites      []string      // where it must run; empty: anywhere
+	submit     time.Duration // when
+	abort      time.Duration // how long after that; 0: not at all
+	seconds    float64       // how long it works
+	sizes      []int         // of its files, in bytes
+	fail       bool          // it fails at its first start
 
-	ref userapi.Ref
-	end uws.Phase
+	ref   userapi.Ref
+	end   uws.Phase
+	ranIn string // batch system of its last attempt
 }
 
-func planJobs(r *rand.Rand, tr trial) []*plannedJob {
+// burst is how many jobs of one definition are submitted at the same time, so that sites can make arrays of them.
+const burst = 4
+
+// planJobs plans all jobs. The first ones run each definition at each site.
+func (s *federation) planJobs(r *rand.Rand, tr trial) []*plannedJob {
 	jobs := make([]*plannedJob, tr.jobs)
+	var submit time.Duration
 	for i := range jobs {
-		j := &plannedJob{fail: i%8 == 1}
-		j.submit, j.seconds = time.Duration(r.Int64N(int64(tr.time))), tr.work.Seconds()*r.Float64()
+		if i%burst == 0 {
+			submit = time.Duration(r.Int64N(int64(tr.time)))
+		}
+		j := &plannedJob{definition: trialDefinitions[i/burst%len(trialDefinitions)], submit: submit}
+		j.seconds, j.fail = tr.work.Seconds()*r.Float64(), j.definition == "files" && i%2 == 1
+		if round := i / burst / len(trialDefinitions); round < len(s.sites) {
+			j.sites = []string{s.sites[round].name}
+		}
 		for range 1 + r.IntN(5) {
 			j.sizes = append(j.sizes, r.IntN(1<<(8+r.IntN(15)))) // up to 4 MB, but most files are small
 		}
-		if i%16 == 2 {
+		if i%17 == 2 {
 			j.abort, j.seconds = 1+time.Duration(r.Int64N(int64(20*time.Second))), 3600
 		}
 		jobs[i] = j
@@ -113,13 +130,41 @@ func planJobs(r *rand.Rand, tr trial) []*plannedJob {
 	return jobs
 }
 
+func (j *plannedJob) submission() userapi.Submission {
+	pairs := []string{"seconds", fmt.Sprintf("%.2f", j.seconds)}
+	if j.definition == "files" {
+		pairs = append(pairs, "sizes", strings.Trim(fmt.Sprint(j.sizes), "[]"), "fail", fmt.Sprint(j.fail))
+	}
+	s := submission(j.definition, pairs...)
+	s.Sites = j.sites
+	if j.definition == "upper" {
+		s.Uploads = []userapi.Upload{upload("text", "text.txt", []byte(j.input()))}
+	}
+	return s
+}
+
+// input returns a text that only this job has.
+func (j *plannedJob) input() string {
+	return strings.Repeat(fmt.Sprintln("star", j.seconds), 1+j.sizes[0]/32)
+}
+
+func (j *plannedJob) wantedEnd() uws.Phase {
+	switch {
+	case j.abort > 0:
+		return uws.Aborted
+	case j.definition == "broken":
+		return uws.Error
+	}
+	return uws.Completed
+}
+
 // use submits a job, and aborts it if this is planned.
 func (u *user) use(start time.Time, j *plannedJob) {
 	time.Sleep(time.Until(start.Add(j.submit)))
-	s := submission("files", "seconds", fmt.Sprintf("%.2f", j.seconds), "sizes", strings.Trim(fmt.Sprint(j.sizes), "[]"),
-		"fail", fmt.Sprint(j.fail))
-	s.Key = newKey()
+	key := newKey()
 	err := repeat(func() error {
+		s := j.submission()
+		s.Key = key
 		made, err := u.client.Submit(u.Context(), s)
 		j.ref = userapi.Ref{Definition: s.Definition, ID: made.ID}
 		return err
@@ -155,7 +200,7 @@ type fault struct {
 }
 
 // planFaults plans all faults in the order of their time.
-func (s *slurmSites) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
+func (s *federation) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 	var all []fault
 	// add plans a fault that begins and ends in part i of n parts of the time.
 	add := func(i, n int, lasts time.Duration, what string, begin, end func()) {
@@ -170,7 +215,7 @@ func (s *slurmSites) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 	for i := range tr.kills {
 		add(i, tr.kills, 0, "kill the coordinator", func() { s.coordinator.kill(); s.startCoordinator(t, "") }, nil)
 		for _, site := range s.sites {
-			add(i, tr.kills, 0, "kill the agent of "+site.name, func() { site.agent.kill(); s.startSlurmAgent(t, site) }, nil)
+			add(i, tr.kills, 0, "kill the agent of "+site.name, func() { site.agent.kill(); s.startSiteAgent(t, site) }, nil)
 		}
 	}
 	for i := range tr.outages {
@@ -179,10 +224,10 @@ func (s *slurmSites) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 			switch (i + k) % 4 {
 			case 0:
 				add(i, tr.outages, tr.outage, "freeze the controller of "+site.name,
-					func() { c.Freeze(slurmtest.Controller) }, func() { c.Thaw(slurmtest.Controller) })
+					func() { c.Freeze(site.system.Controller) }, func() { c.Thaw(site.system.Controller) })
 			case 2:
 				add(i, tr.outages, tr.outage, "kill the controller of "+site.name,
-					func() { c.Kill(slurmtest.Controller) }, c.Repair)
+					func() { c.Kill(site.system.Controller) }, c.Repair)
 			default:
 				add(i, tr.outages, tr.cut, "cut the link of "+site.name,
 					func() { s.hosts.Run("link", host, "down") }, func() { s.hosts.Run("link", host, "up") })
@@ -196,7 +241,7 @@ func (s *slurmSites) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 // waitForAll waits until all jobs have ended.
 func (u *user) waitForAll(jobs []*plannedJob) {
 	u.Helper()
-	ctx, cancel := context.WithTimeout(u.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(u.Context(), 10*time.Minute)
 	defer cancel()
 	for _, j := range jobs {
 		if j.ref.ID == "" {
@@ -221,11 +266,19 @@ func (u *user) checkJob(j *plannedJob) {
 	}
 	job := u.job(j.ref)
 	problems := checkAttempts(job, u.codeStarts(u, job.ID), j.fail)
-	if want := map[bool]uws.Phase{true: uws.Aborted, false: uws.Completed}[j.abort > 0]; j.end != want {
+	if want := j.wantedEnd(); j.end != want {
 		problems = append(problems, fmt.Sprintf("it is %s, want %s", j.end, want))
 	}
 	if j.end == uws.Completed {
-		problems = append(problems, u.checkSums(j)...)
+		problems = append(problems, u.checkResults(j)...)
+	}
+	var last userapi.Attempt
+	if n := len(job.Attempts); n > 0 {
+		last = job.Attempts[n-1]
+	}
+	j.ranIn = cmp.Or(last.BatchSystem, "nowhere")
+	if j.end == uws.Error && (last.ExitCode == nil || *last.ExitCode != 99) {
+		problems = append(problems, "it did not fail by its own exit code 99")
 	}
 	if len(problems) == 0 {
 		return
@@ -276,6 +329,18 @@ func checkAttempts(job *userapi.Job, starts []string, fails bool) (problems []st
 	return problems
 }
 
+func (u *user) checkResults(j *plannedJob) (problems []string) {
+	u.Helper()
+	if j.definition == "files" {
+		return u.checkSums(j)
+	}
+	want := map[string]string{"cores": "2\n", "upper": strings.ToUpper(j.input())}[j.definition]
+	if got := u.readResults(j.ref)["answer"]; got != want {
+		return []string{fmt.Sprintf("the result is %.80q, want %.80q", got, want)}
+	}
+	return nil
+}
+
 // checkSums compares the content of the results with the SHA-256 that the code has computed.
 func (u *user) checkSums(j *plannedJob) (problems []string) {
 	u.Helper()
@@ -303,11 +368,12 @@ func (u *user) checkSums(j *plannedJob) (problems []string) {
 
 // summary describes how jobs have ended.
 func summary(jobs []*plannedJob) string {
-	ends := map[uws.Phase]int{}
+	ends, systems := map[uws.Phase]int{}, map[string]int{}
 	for _, j := range jobs {
 		ends[j.end]++
+		systems[j.ranIn]++
 	}
-	return fmt.Sprintf("%d jobs: %v", len(jobs), ends)
+	return fmt.Sprintf("%d jobs: %v in %v", len(jobs), ends, systems)
 }
 
 func TestCheckAttempts(t *testing.T) {

@@ -14,36 +14,59 @@ import (
 	"syscall"
 	"testing"
 
-	"consort/agent/batch/slurm/slurmtest"
+	"consort/agent/batch/sitetest"
+	"consort/agent/policy"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
-// slurmSites is a coordinator and sites with Slurm, each on a simulated host of its own.
-type slurmSites struct {
+// federation is a coordinator and sites with different batch systems, each on a simulated host of its own.
+type federation struct {
 	*standalone // without its agent
 	hosts       *testenv.Hosts
-	sites       []*slurmSite
+	sites       []*batchSite
 }
 
-// slurmSite is a Slurm cluster and its agent. Its host refuses connections from other hosts.
-type slurmSite struct {
-	name    string
+// batchSite is a batch system and its agent. Its host refuses connections from other hosts.
+type batchSite struct {
+	name     string
+	system   sitetest.System
+	settings []string
+	queue    []string // command that prints nothing if there are no batch jobs
+	daemons  string   // names of the processes that it has without jobs; Linux keeps 15 letters
+
 	host    int
-	cluster *slurmtest.Cluster
+	cluster *sitetest.Site
 	dir     string // of the agent
 	agent   *process
+}
+
+// batchSites returns the sites of the federation, with 16 cores each. Slurm has accounting only in the full test.
+func batchSites() []*batchSite {
+	return []*batchSite{{
+		name: "nancay", system: sitetest.GridEngine, settings: []string{"CPUS=16"},
+		queue: []string{"qstat", "-u", "*"}, daemons: "sge_qmaster sge_execd",
+	}, {
+		name: "meudon", system: sitetest.Slurm,
+		settings: []string{"CPUS=8", map[bool]string{true: "ACCT=1", false: "ACCT=0"}[*soak]},
+		queue:    []string{"squeue", "--noheader"}, daemons: "munged mariadbd slurmdbd slurmctld slurmscriptd slurmd",
+	}, {
+		name: "paris", system: sitetest.HTCondor, settings: []string{"CPUS=16"},
+		queue:   []string{"condor_q", "-allusers", "-af", "JobBatchName", "JobStatus"},
+		daemons: "condor_collecto condor_negotiat condor_schedd condor_startd condor_procd",
+	}}
 }
 
 // coordinatorHost is the number of the coordinator's host. Those of the sites follow.
 const coordinatorHost = 1
 
-// newSlurmSites starts everything. The last site has no accounting.
-func newSlurmSites(t *testing.T, names ...string) *slurmSites {
+// newFederation starts everything. Agents and jobs run as an ordinary account.
+func newFederation(t *testing.T) *federation {
 	t.Helper()
-	hosts := testenv.NewHosts(t, coordinatorHost+len(names))
+	sites := batchSites()
+	hosts := testenv.NewHosts(t, coordinatorHost+len(sites))
 	address := hosts.Address(coordinatorHost) + ":0"
-	s := &slurmSites{hosts: hosts, standalone: &standalone{
+	s := &federation{hosts: hosts, sites: sites, standalone: &standalone{
 		world: newWorld(t), http: address, sftp: address, enter: hosts.Enter(coordinatorHost),
 	}}
 	s.token = aliceToken
@@ -52,23 +75,35 @@ func newSlurmSites(t *testing.T, names ...string) *slurmSites {
 	}
 	s.world.http.Transport.(*http.Transport).DialContext = dial
 	s.world.readLogs = func() string { return logsOf(s.earlier) }
+	s.share(t)
+	s.addDefinitions(t, "testdata/federation")
 	s.startCoordinator(t, "")
 
-	for i, name := range names {
-		site := &slurmSite{name: name, host: coordinatorHost + 1 + i, dir: filepath.Join(s.dir, name)}
-		s.sites = append(s.sites, site)
+	for i, site := range sites {
+		site.host, site.dir = coordinatorHost+1+i, filepath.Join(s.dir, site.name)
 		s.refuseConnections(t, site)
-		site.cluster = slurmtest.Start(t, slurmtest.Options{
-			Cores: 8, NoAccounting: i == len(names)-1, Enter: hosts.Enter(site.host),
+		site.cluster = sitetest.Start(t, site.system, sitetest.Options{
+			Settings: site.settings, Enter: hosts.Enter(site.host),
 		})
-		s.enrolSlurm(t, site)
-		s.startSlurmAgent(t, site)
+		s.enrolSite(t, site)
+		s.startSiteAgent(t, site)
 	}
 	return s
 }
 
+// share lets the account of the sites run the agent and write to the folder of the world.
+func (s *federation) share(t *testing.T) {
+	t.Helper()
+	_, program := programs(t)
+	err := errors.Join(os.Chmod(program, 0o755), os.Chmod(filepath.Dir(program), 0o755),
+		os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o777|os.ModeSticky))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // refuseConnections closes the host of a site to connections from other hosts, and checks this.
-func (s *slurmSites) refuseConnections(t *testing.T, site *slurmSite) {
+func (s *federation) refuseConnections(t *testing.T, site *batchSite) {
 	t.Helper()
 	listen := launch(t, "", append(s.hosts.Enter(site.host), "python3", "-m", "http.server", "8000")...)
 	address := s.hosts.Address(site.host) + ":8000"
@@ -95,8 +130,8 @@ func (s *slurmSites) refuseConnections(t *testing.T, site *slurmSite) {
 	listen.kill()
 }
 
-// enrolSlurm enrols a site that takes more jobs than its cluster can run at the same time.
-func (s *slurmSites) enrolSlurm(t *testing.T, site *slurmSite) {
+// enrolSite enrols a site that takes more jobs than its cluster can run at the same time.
+func (s *federation) enrolSite(t *testing.T, site *batchSite) {
 	t.Helper()
 	invitation, err := s.operator(t).AddSite(t.Context(), userapi.AddSite{Name: site.name})
 	if err != nil {
@@ -104,15 +139,21 @@ func (s *slurmSites) enrolSlurm(t *testing.T, site *slurmSite) {
 	}
 
 	_, program := programs(t)
-	words := append(s.hosts.Enter(site.host), program, "enroll", "--server", s.url, "--token-file", "-",
-		"--batch", "slurm", "--slots", "24", "--dir", site.dir)
+	words := append(site.cluster.EnterAsAccount(), program, "enroll", "--server", s.url, "--token-file", "-",
+		"--batch", site.system.Name, "--slots", "24", "--dir", site.dir)
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	cmd.Stdin = strings.NewReader(invitation.Token + "\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("enroll: %v\n%s", err, out)
 	}
 
-	writePolicy(t, filepath.Join(site.dir, "policy.toml"), allowAll())
+	p := &policy.Policy{Format: policy.Format}
+	for _, name := range trialDefinitions {
+		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
+	}
+	writePolicy(t, filepath.Join(site.dir, "policy.toml"), p)
+	site.cluster.Run("chown", "-R", sitetest.Account, site.dir)
+
 	text, err := os.ReadFile(site.configFile())
 	if err != nil {
 		t.Fatal(err)
@@ -121,23 +162,20 @@ func (s *slurmSites) enrolSlurm(t *testing.T, site *slurmSite) {
 	writeFile(t, site.configFile(), strings.Replace(string(text), "slots = 24\n", more, 1))
 }
 
-func (site *slurmSite) configFile() string { return filepath.Join(site.dir, "agent.toml") }
+func (site *batchSite) configFile() string { return filepath.Join(site.dir, "agent.toml") }
 
-func (s *slurmSites) startSlurmAgent(t testing.TB, site *slurmSite) {
+func (s *federation) startSiteAgent(t testing.TB, site *batchSite) {
 	t.Helper()
 	_, program := programs(t)
-	site.agent = launch(t, "", slices.Concat(s.hosts.Enter(site.host), []string{
-		"env", "SLURM_CONF=" + site.cluster.ConfFile, program, "run", "--config", site.configFile(), "--log-level", "debug",
+	site.agent = launch(t, "", slices.Concat(site.cluster.EnterAsAccount(), []string{
+		program, "run", "--config", site.configFile(), "--log-level", "debug",
 	})...)
 	site.agent.name = "agent of " + site.name
 	s.earlier = append(s.earlier, site.agent)
 }
 
-// daemons are the processes that a site without jobs has.
-var daemons = []string{"consort-agent", "munged", "mariadbd", "slurmdbd", "slurmctld", "slurmscriptd", "slurmd"}
-
 // checkNothingLeft returns an error if a site has open attempts, batch jobs, files of attempts, or processes of jobs.
-func (s *slurmSites) checkNothingLeft(t *testing.T, site *slurmSite) error {
+func (s *federation) checkNothingLeft(t *testing.T, site *batchSite) error {
 	t.Helper()
 	list, err := s.operator(t).Sites(t.Context())
 	if err != nil {
@@ -148,13 +186,14 @@ func (s *slurmSites) checkNothingLeft(t *testing.T, site *slurmSite) error {
 		return fmt.Errorf("%d open attempts at %s", n, site.name)
 	}
 
-	if queue := site.cluster.Run("squeue", "--noheader"); queue != "" {
+	if queue := site.cluster.Run(site.queue...); queue != "" {
 		return fmt.Errorf("batch jobs at %s:\n%s", site.name, queue)
 	}
 	left, err := filepath.Glob(filepath.Join(site.dir, "work", "*", "meta"))
 	if err != nil || len(left) > 0 {
 		return fmt.Errorf("folders of attempts at %s: %q %w", site.name, left, err)
 	}
+	daemons := strings.Fields("consort-agent " + site.daemons)
 	for pid := range strings.FieldsSeq(s.hosts.Run("pids", fmt.Sprint(site.host))) {
 		name, err := os.ReadFile(filepath.Join("/proc", pid, "comm"))
 		if err == nil && !slices.Contains(daemons, strings.TrimSpace(string(name))) {

@@ -44,8 +44,17 @@ func newWorld(t testing.TB) *world {
 	w := &world{dir: t.TempDir()}
 	w.startLog = filepath.Join(w.dir, "marks")
 	w.definitions = filepath.Join(w.dir, "definitions")
-	source := os.DirFS("testdata/definitions")
-	if err := os.CopyFS(w.definitions, source); err != nil {
+	w.addDefinitions(t, "testdata/definitions")
+	transport := &http.Transport{MaxIdleConnsPerHost: 8}
+	w.http = &http.Client{Transport: transport}
+	t.Cleanup(transport.CloseIdleConnections)
+	return w
+}
+
+// addDefinitions copies the definitions of a folder into the world.
+func (w *world) addDefinitions(t testing.TB, folder string) {
+	t.Helper()
+	if err := os.CopyFS(w.definitions, os.DirFS(folder)); err != nil {
 		t.Fatal(err)
 	}
 	scripts, err := filepath.Glob(filepath.Join(w.definitions, "*", "*.sh"))
@@ -59,10 +68,6 @@ func newWorld(t testing.TB) *world {
 		}
 		writeFile(t, path, strings.ReplaceAll(string(text), "@MARKS@", w.startLog))
 	}
-	transport := &http.Transport{MaxIdleConnsPerHost: 8}
-	w.http = &http.Client{Transport: transport}
-	t.Cleanup(transport.CloseIdleConnections)
-	return w
 }
 
 // writeFile writes a file that only its owner can read.

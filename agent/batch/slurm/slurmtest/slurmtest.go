@@ -17,7 +17,6 @@ type Options struct {
 	GPUs         int      // of each node. They are simulated
 	NoAccounting bool     // saves some seconds
 	Lines        []string // further lines of slurm.conf
-	Enter        []string // beginning of a command line that runs the rest in another network, such as Hosts.Enter
 }
 
 // Cluster is a running Slurm cluster. It has the partitions main, in which a job can run for an hour, and low, without a
@@ -49,7 +48,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		settings = append(settings, "ACCT=0")
 	}
 
-	site := sitetest.Start(t, sitetest.Slurm, sitetest.Options{Settings: settings, Enter: o.Enter})
+	site := sitetest.Start(t, sitetest.Slurm, sitetest.Options{Settings: settings})
 	return &Cluster{site, filepath.Join(site.Dir, "etc/slurm.conf")}
 }
 
