@@ -73,9 +73,23 @@ func TestFaults(t *testing.T) {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
 		})
-		site.Kill(sitetest.HTCondor.Controller)
-		batchtest.Unavailable(t, s, "1.0")
+		t.Run("ScheddDown", func(t *testing.T) { scheddDown(t, s, site.For(t)) })
 	})
+}
+
+// scheddDown lets a job end, and removes its folder, while the schedd is down. The job must still leave the queue.
+func scheddDown(t *testing.T, s *System, site *sitetest.Site) {
+	spec := batchtest.NewSpec(t, t.TempDir()+`/it's "odd"`, "echo up; while [ ! -e ../go ]; do sleep 0.1; done")
+	j := batchtest.Track(t, s, spec)
+	j.Output("up")
+	site.Kill(sitetest.HTCondor.Controller)
+	batchtest.Unavailable(t, s, j.Ref().ID)
+
+	site.Run("touch", spec.Dir+"/go")
+	j.WaitState(batch.Ended)
+	site.Run("rm", "-r", spec.Dir)
+	site.Repair()
+	j.WaitEnd(batch.Exited)
 }
 
 func resources(t *testing.T, s *System, _ *sitetest.Site) {

@@ -78,11 +78,15 @@ func checkSpec(spec batch.Spec) error {
 	switch {
 	case spec.Resources.Nodes > 1:
 		return fmt.Errorf("it needs %d nodes; with HTCondor, a job has one", spec.Resources.Nodes)
-	case strings.ContainsAny(spec.Dir, special):
+	case strings.ContainsAny(spec.Dir+spec.Wrapper, special):
 		return fmt.Errorf("HTCondor cannot use the folder %q, which has one of the characters %q", spec.Dir, special)
 	}
 	return nil
 }
+
+// withoutFolder is the expression for a job that cannot open its log file at a second start. A schedd that crashes can
+// forget the first start, after which the agent has removed the folder.
+const withoutFolder = "JobStatus == 5 && HoldReasonCode =?= 7 && NumShadowStarts > 1"
 
 // notInOwner are the characters that are replaced in the name of an owner.
 var notInOwner = regexp.MustCompile(`[^\pL\pN@._:/ -]`)
@@ -96,8 +100,10 @@ func description(spec batch.Spec, size int) string {
 	}
 
 	add("universe = vanilla\nshould_transfer_files = no\ntransfer_executable = false\nnotification = never")
-	add("executable = /bin/sh\narguments = %s", filepath.Base(spec.Wrapper))
-	add("initialdir = %s\nerror = %s", spec.Dir, batch.LogFile)
+	add("executable = /bin/sh\narguments = \"'%s'\"", strings.NewReplacer(`'`, `''`, `"`, `""`).Replace(spec.Wrapper))
+	// The agent removes the job's folder when the code has ended, also while the schedd is down. Without its initial
+	// directory, the schedd could not connect to the job again, and would hold it for ever.
+	add("initialdir = /\nerror = %s", filepath.Join(spec.Dir, batch.LogFile))
 	add("batch_name = %s\n+ConsortOwner = \"%s\"", spec.Name, notInOwner.ReplaceAllString(spec.Owner, "_"))
 	add("index = $(Process) + %d\n+ConsortIndex = $INT(index)", min(1, size-1))
 	add(`environment = "%s=$(Cluster).$(Process) %s=$INT(index)"`, batch.IDVariable, indexVariable)
@@ -111,7 +117,8 @@ func description(spec batch.Spec, size int) string {
 		add("request_gpus = %d", r.TotalGPUs())
 	}
 
-	add("requirements = NumJobStarts == 0 && %s\nperiodic_remove = %s", requirements(spec.Placement), interrupted)
+	add("requirements = NumJobStarts == 0 && %s\nperiodic_remove = %s || %s",
+		requirements(spec.Placement), interrupted, withoutFolder)
 	if spec.WallTime > 0 {
 		add("periodic_hold = JobStatus == 2 && time() - JobCurrentStartDate - CumulativeSuspensionTime > %.0f",
 			math.Ceil(spec.WallTime.Seconds()))
