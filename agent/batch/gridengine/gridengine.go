@@ -59,7 +59,7 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 // maxExplained is for how many jobs in the error state the reason is fetched.
 const maxExplained = 100
 
-// explainErrors adds the reason to jobs in the error state, by one more command. If that fails, they keep a general one.
+// explainErrors adds the reason to jobs in the error state. If that fails, they keep a general one.
 func (s *System) explainErrors(ctx context.Context, list []batch.Status) {
 	var numbers []string
 	for _, st := range list {

@@ -63,7 +63,9 @@ var (
 )
 
 // submit returns the number of the new job. id is the text from which the job's shell makes its id.
-func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id string, more ...string) (string, error) {
+func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id string,
+	more ...string,
+) (string, error) {
 	script, err := program.OpenWrapper(spec, CheckPlacement)
 	if err != nil {
 		return "", err

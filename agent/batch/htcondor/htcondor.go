@@ -1,5 +1,5 @@
 // Package htcondor runs jobs in HTCondor, by its commands condor_submit, condor_q, condor_history, condor_rm,
-// condor_status and condor_config_val. A job runs in the vanilla universe, on one machine that shares the agent's files.
+// condor_status and condor_config_val. A job runs on one machine that shares the agent's files.
 //
 //   - htcondor.go: queue, history and cancels
 //   - submit.go: the submit description, and the options of the policy

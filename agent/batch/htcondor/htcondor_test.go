@@ -102,7 +102,9 @@ func resources(t *testing.T, s *System, _ *sitetest.Site) {
 		`cat "$_CONDOR_MACHINE_AD" "$_CONDOR_JOB_AD"; echo "devices $CUDA_VISIBLE_DEVICES"`)
 	spec.Owner = "eve\"\nqueue $(x)"
 	spec.Resources.Tasks, spec.Resources.Cores, spec.Resources.GPUs, spec.Resources.MemoryBytes = 2, 3, 1, 512<<20
-	spec.Placement = batch.Placement{Account: "survey", Options: []string{"+Project = 7", "requirements = TARGET.TotalCpus > 1"}}
+	spec.Placement = batch.Placement{
+		Account: "survey", Options: []string{"+Project = 7", "requirements = TARGET.TotalCpus > 1"},
+	}
 	j := batchtest.Track(t, s, spec)
 	j.WaitEnd(batch.Exited)
 	out := j.Output("devices")

@@ -27,7 +27,7 @@ func (s *Site) EnterAsAccount() []string {
 		"env", "--chdir=/", "--unset=TMPDIR", "HOME=/home/"+Account, "USER="+Account, "LOGNAME="+Account)
 }
 
-// AsAccount starts a batch system and runs test as Account, with the network and the variables of the site. Run, Freeze,
+// AsAccount starts a batch system and runs test as Account, with the network and variables of the site. Run, Freeze,
 // Thaw, Kill and Repair still act as root.
 //
 // It runs the test program again for this, so it must be all that a top-level test does. test cannot read testdata.
