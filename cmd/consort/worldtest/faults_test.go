@@ -226,8 +226,7 @@ func (s *federation) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 				add(i, tr.outages, tr.outage, "freeze the controller of "+site.name,
 					func() { c.Freeze(site.system.Controller) }, func() { c.Thaw(site.system.Controller) })
 			case 2:
-				add(i, tr.outages, tr.outage, "kill the controller of "+site.name,
-					func() { c.Kill(site.system.Controller) }, c.Repair)
+				add(i, tr.outages, tr.outage, "kill the controller of "+site.name, site.killController, c.Repair)
 			default:
 				add(i, tr.outages, tr.cut, "cut the link of "+site.name,
 					func() { s.hosts.Run("link", host, "down") }, func() { s.hosts.Run("link", host, "up") })

@@ -174,6 +174,16 @@ func (s *federation) startSiteAgent(t testing.TB, site *batchSite) {
 	s.earlier = append(s.earlier, site.agent)
 }
 
+// killController kills the daemon that has the queue. Slurm saves its state up to five seconds late. It would forget
+// the newest jobs, end those of them that run, and use their ids again. No agent can hide that, so Slurm first takes no
+// jobs for longer than this. The next start opens the partition again.
+func (site *batchSite) killController() {
+	if site.system == sitetest.Slurm {
+		site.cluster.Run("sh", "-c", "scontrol update PartitionName=main State=INACTIVE && sleep 10")
+	}
+	site.cluster.Kill(site.system.Controller)
+}
+
 // checkNothingLeft returns an error if a site has open attempts, batch jobs, files of attempts, or processes of jobs.
 func (s *federation) checkNothingLeft(t *testing.T, site *batchSite) error {
 	t.Helper()
