@@ -82,6 +82,7 @@ func scheddDown(t *testing.T, s *System, site *sitetest.Site) {
 	spec := batchtest.NewSpec(t, t.TempDir()+`/it's "odd"`, "echo up; while [ ! -e ../go ]; do sleep 0.1; done")
 	j := batchtest.Track(t, s, spec)
 	j.Output("up")
+	site.Run("condor_qedit", j.Ref().ID, "Saved", "true") // the schedd writes its queue to disk now
 	site.Kill(sitetest.HTCondor.Controller)
 	batchtest.Unavailable(t, s, j.Ref().ID)
 

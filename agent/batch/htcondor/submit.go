@@ -84,9 +84,10 @@ func checkSpec(spec batch.Spec) error {
 	return nil
 }
 
-// withoutFolder is the expression for a job that cannot open its log file at a second start. A schedd that crashes can
-// forget the first start, after which the agent has removed the folder.
-const withoutFolder = "JobStatus == 5 && HoldReasonCode =?= 7 && NumShadowStarts > 1"
+// withoutFolder is the expression for a job that cannot open its log file at a second start, or for an hour.
+// A schedd that crashes can forget the first start, after which the agent has removed the folder.
+const withoutFolder = "JobStatus == 5 && HoldReasonCode =?= 7 && " +
+	"(NumShadowStarts > 1 || time() - EnteredCurrentStatus > 3600)"
 
 // notInOwner are the characters that are replaced in the name of an owner.
 var notInOwner = regexp.MustCompile(`[^\pL\pN@._:/ -]`)
