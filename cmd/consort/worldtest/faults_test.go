@@ -34,6 +34,7 @@ type trial struct {
 	outages int           // of each site: its controller is down, or the link is cut, in turns
 	outage  time.Duration // of a controller
 	cut     time.Duration // of a link
+	crashes bool          // controllers are also killed, not only frozen
 }
 
 var (
@@ -43,7 +44,7 @@ var (
 	}
 	fullTrial = trial{
 		jobs: 1000, time: 10 * time.Minute, work: 20 * time.Second,
-		kills: 25, outages: 4, outage: time.Minute, cut: 2 * time.Minute,
+		kills: 25, outages: 4, outage: time.Minute, cut: 2 * time.Minute, crashes: true,
 	}
 )
 
@@ -221,11 +222,11 @@ func (s *federation) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 	for i := range tr.outages {
 		for k, site := range s.sites {
 			c, host := site.cluster, fmt.Sprint(site.host)
-			switch (i + k) % 4 {
-			case 0:
+			switch turn := (i + k) % 4; {
+			case turn == 0, turn == 2 && !tr.crashes:
 				add(i, tr.outages, tr.outage, "freeze the controller of "+site.name,
 					func() { c.Freeze(site.system.Controller) }, func() { c.Thaw(site.system.Controller) })
-			case 2:
+			case turn == 2:
 				add(i, tr.outages, tr.outage, "kill the controller of "+site.name, site.killController, c.Repair)
 			default:
 				add(i, tr.outages, tr.cut, "cut the link of "+site.name,
