@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"consort/agent/agenttest"
+	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -279,6 +281,25 @@ func TestLostJournalBeforeSubmit(t *testing.T) {
 	}
 	w.start()
 	if j := w.c.WaitPhase(ref, "QUEUED"); j.Returned == "" || started() != 0 {
+		t.Errorf("got %s: %s", j.Class, j.Message)
+	}
+}
+
+// TestLostJournalDuringWaitForSubmit: the folder has a copy of the entry, but the batch system never got the job.
+func TestLostJournalDuringWaitForSubmit(t *testing.T) {
+	w := newWorld(t)
+	stop := w.start()
+	w.waitPoll("a poll", func(siteapi.PollRequest) bool { return true })
+	stop()
+	lease, work := w.c.Lease(agenttest.Code(agenttest.Hello)), w.c.Polls()[0].WorkFolderID
+	ref := w.c.QueueAs(lease, func(j *agenttest.Job) { j.Confirmed, j.Work = true, work })
+	own := w.state("attempts", folder(ref), "own")
+	entry, err := json.Marshal(journal.Entry{Job: ref.Job, Epoch: ref.Epoch, Stage: journal.Submitting})
+	if err := errors.Join(err, os.MkdirAll(own, 0o700), os.WriteFile(own+"/attempt.json", entry, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+	if j := w.c.WaitPhase(ref, "QUEUED"); j.Returned == "" {
 		t.Errorf("got %s: %s", j.Class, j.Message)
 	}
 }

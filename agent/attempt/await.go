@@ -42,6 +42,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	defer logs.stop()
 
 	job := a.batchJob()
+	job.Expect()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
 

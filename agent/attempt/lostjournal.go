@@ -112,13 +112,14 @@ func hasAttempts(dir string) bool {
 // journal. The job's name in the batch system and the attempt's folder show whether the code was started. If so, the
 // attempt continues; it is never submitted again. While the batch system does not answer, the step is repeated.
 func (a *Attempt) findLostAttempt(ctx context.Context) error {
-	entry, submitted := a.dir.readEntry(a.Ref())
+	entry, begun := a.dir.readEntry(a.Ref())
 	a.setBatchID(entry.BatchID)
 	found, err := a.batchJob().Find(ctx)
 	if err != nil {
 		return err
 	}
-	if !found && !submitted {
+	waited := entry.Job != "" && entry.BatchID == "" // for its submit
+	if !found && (!begun || waited) {
 		return a.returnLease(ctx)
 	}
 

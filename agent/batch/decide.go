@@ -73,6 +73,8 @@ func decide(e evidence) Verdict {
 		return e.ended(Cancelled, "")
 	case e.goneFor >= e.maxMissing:
 		return e.ended(Unknown, "the batch system does not list the job any more")
+	case neverStarted:
+		return e.alive()
 	}
 
 	v := e.alive()
@@ -88,6 +90,9 @@ func (e *evidence) noteRemoval(isListed, isArrayListed bool) {
 
 func (s State) waits() bool { return s == Queued || s == Held || s == Stuck }
 
+// secondStart is the exit code of a wrapper that the batch system has started again.
+const secondStart = 75
+
 // byExitFile returns how the wrapper says that the code ended. Outputs are complete then.
 func (e evidence) byExitFile() Verdict {
 	cause, reason := e.exit.Cause, e.exit.Problem()
@@ -98,6 +103,8 @@ func (e evidence) byExitFile() Verdict {
 			cause = Exited // it had ended before the cancel
 		case e.cancelled || e.requeued:
 			cause = e.ownCause()
+		case e.record.ExitCode == secondStart && e.exit.Status != secondStart:
+			cause = Preempted
 		case known != "":
 			cause = known
 		case e.exitFor < 3*e.queryGap:

@@ -83,6 +83,10 @@ func TestDecide(t *testing.T) {
 			seen:  evidence{status: ended(NodeFailed, "NodeDown"), started: started, exit: exit(0, Exited)},
 			cause: Exited},
 
+		{situation: "evicted and started again", command: "kill -9 SCHEDD; condor_vacate_job 17", cause: Preempted,
+			seen: evidence{record: Record{Ended: true, Cause: Exited, ExitCode: 75}, started: started, exit: exit(143, Cancelled)}},
+		{situation: "gone without a trace, so it does not run", command: "qdel 17", state: Queued},
+
 		{situation: "held", command: "scontrol hold 17",
 			seen: evidence{status: Status{State: Held, Reason: "JobHeldUser"}}, state: Held},
 		{situation: "suspended", command: "scontrol suspend 17",

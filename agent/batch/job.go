@@ -105,6 +105,14 @@ func (j *Job) Cancel() {
 	wake(j.tracker.queryWanted)
 }
 
+// Expect says that the job was submitted, even if its id is not known. If it has no trace, it ends after MaxMissing.
+func (j *Job) Expect() {
+	j.tracker.mu.Lock()
+	j.submitted = true
+	j.tracker.mu.Unlock()
+	wake(j.tracker.queryWanted)
+}
+
 // Find reports whether the batch system has the job, after a submit whose answer was lost. It may take a while: a batch
 // system that did not answer can still accept a submit after its first answers to others. So two answers must be
 // without the job, and then the accounting. A job whose wrapper has started counts as found, even if it has ended.

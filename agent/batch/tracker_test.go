@@ -307,6 +307,14 @@ func TestFindInAccounting(t *testing.T) {
 	})
 }
 
+func TestExpectedJobWithoutID(t *testing.T) {
+	simulate(t, &slowSystem{}, func(w *tracked) {
+		j := w.follow()
+		j.Expect()
+		w.awaitEnd(j, Unknown, time.Hour)
+	})
+}
+
 // TestDuplicates: of two batch jobs of one attempt, the one whose wrapper has started stays.
 func TestDuplicates(t *testing.T) {
 	s := &slowSystem{}

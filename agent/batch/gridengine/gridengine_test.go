@@ -3,6 +3,7 @@ package gridengine
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
@@ -79,6 +80,7 @@ func TestFaults(t *testing.T) {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
 		})
+		t.Run("Limits", func(t *testing.T) { limits(t, s, site.For(t)) })
 		site.Run("sh", "-c", configure, site.Dir)
 		t.Run("Resources", func(t *testing.T) { resources(t, s) })
 		t.Run("Disabled", func(t *testing.T) { disabled(t, s, site.For(t)) })
@@ -109,6 +111,24 @@ func resources(t *testing.T, s *System) {
 		if cores == 1 {
 			batchtest.Refused(t, other, spec, batch.ErrRejected)
 		}
+	}
+}
+
+// limits adds a queue with limits that jobs do not request.
+func limits(t *testing.T, s *System, site *sitetest.Site) {
+	site.Run("sh", "-c", `cd "$0" && qconf -sq main.q |
+		sed 's/main.q/a.q/; s/^h_vmem.*/h_vmem 300M/; s/^s_rt.*/s_rt 600/' >a.q && qconf -Aq a.q`, site.Dir)
+	defer site.Run("qconf", "-dq", "a.q")
+	if c, err := s.Capacity(t.Context()); err != nil || c.Partition("a.q").LongestWall != 10*time.Minute {
+		t.Errorf("%+v, %v", c, err)
+	}
+	spec := newSpec(t, `echo "$(ulimit -v) KiB"`)
+	spec.Resources.MemoryBytes, spec.Placement.Partition = 1<<30, "a.q"
+	batchtest.Refused(t, s, spec, batch.ErrRejected)
+	spec.Placement.Partition = ""
+	j := batchtest.Track(t, s, spec)
+	if j.WaitEnd(batch.Exited); j.Output("KiB") != "unlimited KiB\n" {
+		t.Errorf("the code got %q", j.Output("KiB"))
 	}
 }
 

@@ -21,6 +21,7 @@ type instance struct {
 	Jobs      []listedJob `xml:"job_list"`
 	Resources []struct {
 		Name  string `xml:"name,attr"`
+		Type  string `xml:"type,attr"` // with f at its end, the value is a fixed limit
 		Value string `xml:",chardata"`
 	} `xml:"resource"`
 }
@@ -52,7 +53,7 @@ func parseWall(text string) (wall time.Duration) {
 // Capacity returns the queues that the agent's account may use. There is no default queue: Grid Engine selects one for
 // each job. So the first partition, "*", is all queues together.
 func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
-	out, err := s.runner.Query(ctx, "qstat", "-xml", "-F", "h_rt,mem_total", "-U", s.user, "-u", s.user, "-s", "s")
+	out, err := s.listQueues(ctx)
 	if err != nil {
 		return batch.Capacity{}, err
 	}
@@ -94,7 +95,7 @@ func partition(name string, instances []instance, parallel []string) batch.Parti
 		if slices.Contains(parallel, in.Name) {
 			p.NodeCores = max(p.NodeCores, in.Slots)
 		}
-		walls = append(walls, parseWall(in.resource("h_rt")))
+		walls = append(walls, in.longestWall())
 		if !in.isUp() {
 			continue
 		}

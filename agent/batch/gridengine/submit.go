@@ -43,12 +43,14 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 // settings fetches what submits must know about the cell, at most once.
 type settings struct {
 	resources func() (string, error) // output of qconf -sc
+	queues    func() (string, error) // output of listQueues
 	parallel  func() ([]string, error)
 }
 
 func (s *System) newSettings(ctx context.Context) settings {
 	return settings{
 		resources: sync.OnceValues(func() (string, error) { return s.runner.Query(ctx, "qconf", "-sc") }),
+		queues:    sync.OnceValues(func() (string, error) { return s.listQueues(ctx) }),
 		parallel:  sync.OnceValues(func() ([]string, error) { return s.parallelInstances(ctx) }),
 	}
 }
@@ -73,6 +75,9 @@ func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id 
 	defer script.Close()
 	requests, err := s.requests(spec, cell)
 	if err != nil {
+		return "", err
+	}
+	if spec.Placement.Partition, err = s.fittingQueues(ctx, spec, cell); err != nil {
 		return "", err
 	}
 

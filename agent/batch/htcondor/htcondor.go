@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
@@ -32,7 +33,7 @@ type System struct {
 	ours   string // expression that selects the agent's jobs
 
 	mu    sync.Mutex
-	known map[string]knownSlots // by the requirements of a placement
+	known map[knownSlot]time.Time // when each was last listed
 }
 
 var _ batch.ArraySubmitter = (*System)(nil)
@@ -46,7 +47,7 @@ func New() (*System, error) {
 	return &System{
 		runner: program.Runner{Env: program.Inherit("CONDOR_CONFIG")},
 		ours:   fmt.Sprintf("Owner == %q && ConsortIndex =!= undefined", user),
-		known:  map[string]knownSlots{},
+		known:  map[knownSlot]time.Time{},
 	}, nil
 }
 

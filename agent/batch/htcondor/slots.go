@@ -3,6 +3,7 @@ package htcondor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,14 +19,14 @@ type slot struct {
 	TotalSlotMemory              float64 // MiB
 }
 
-// knownSlots is an earlier answer of the collector.
-type knownSlots struct {
-	slots []slot
-	time  time.Time
+// knownSlot is a slot that has met requirements.
+type knownSlot struct {
+	slot
+	requirements string
 }
 
-// slotsAge is how long an answer of the collector serves for submits.
-const slotsAge = time.Minute
+// slotsAge is how long a slot counts after the collector has listed it. So a job can wait for a machine that restarts.
+const slotsAge = time.Hour
 
 const noMachine = "no machine of the HTCondor pool has the FILESYSTEM_DOMAIN of the agent's machine"
 
@@ -44,7 +45,27 @@ func (s *System) slots(ctx context.Context, requirements string) ([]slot, error)
 	if err != nil {
 		return nil, err
 	}
-	return parseAds[slot](out)
+	slots, err := parseAds[slot](out)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.known, func(_ knownSlot, seen time.Time) bool { return time.Since(seen) > slotsAge })
+	for _, listed := range slots {
+		s.known[knownSlot{listed, requirements}] = time.Now()
+	}
+	return slots, err
+}
+
+// hadSlot reports whether a slot that fits was listed lately.
+func (s *System) hadSlot(requirements string, fits func(slot) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for known, seen := range s.known {
+		if known.requirements == requirements && fits(known.slot) && time.Since(seen) < slotsAge {
+			return true
+		}
+	}
+	return false
 }
 
 // Capacity returns the pool as one partition.
@@ -79,10 +100,7 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 			int64(s.TotalSlotMemory) >= mebibytes(r.MemoryBytes)
 	}
 
-	s.mu.Lock()
-	known := s.known[wanted]
-	s.mu.Unlock()
-	if time.Since(known.time) < slotsAge && slices.ContainsFunc(known.slots, fits) {
+	if s.hadSlot(wanted, fits) {
 		return nil
 	}
 
@@ -96,10 +114,6 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 		return fmt.Errorf("%w: no machine has %d cores, %d GPUs and %d MiB of memory for one job",
 			batch.ErrRejected, r.TotalCores(), r.TotalGPUs(), mebibytes(r.MemoryBytes))
 	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.known[wanted] = knownSlots{slots, time.Now()}
 	return nil
 }
 
