@@ -84,7 +84,7 @@ func TestFaults(t *testing.T) {
 	}
 	t.Logf("%v: nothing is left", time.Since(start).Round(time.Second))
 	for _, j := range jobs {
-		u.checkJob(j)
+		u.checkJob(j, s.sites)
 	}
 	t.Logf("%v: %s", time.Since(start).Round(time.Second), summary(jobs))
 }
@@ -259,13 +259,22 @@ func (u *user) waitForAll(jobs []*plannedJob) {
 
 // checkJob checks phase, attempts and results of a job that has ended. If something is wrong, it prints what the
 // programs have logged about the job.
-func (u *user) checkJob(j *plannedJob) {
+func (u *user) checkJob(j *plannedJob, sites []*batchSite) {
 	u.Helper()
 	if j.ref.ID == "" {
 		return
 	}
 	job := u.job(j.ref)
-	problems := checkAttempts(job, u.codeStarts(u, job.ID), j.fail)
+	starts, fails := u.codeStarts(u, job.ID), j.fail
+	for i, a := range job.Attempts {
+		if slices.ContainsFunc(sites, func(site *batchSite) bool { return site.endedByCrash(a) }) {
+			u.Logf("job %s: the crash at %s has ended attempt %d", job.ID, a.Site, a.Epoch)
+			job.Attempts[i].State = "cancelled"
+			wasFirstStart := len(starts) > 0 && strings.Fields(starts[0])[1] == fmt.Sprint(a.Epoch)
+			fails = fails && !wasFirstStart
+		}
+	}
+	problems := checkAttempts(job, starts, fails)
 	if want := j.wantedEnd(); j.end != want {
 		problems = append(problems, fmt.Sprintf("it is %s, want %s", j.end, want))
 	}

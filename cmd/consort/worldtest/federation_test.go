@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"consort/agent/batch/sitetest"
 	"consort/agent/policy"
@@ -39,6 +40,7 @@ type batchSite struct {
 	cluster *sitetest.Site
 	dir     string // of the agent
 	agent   *process
+	crashed time.Time // when its controller was killed
 }
 
 // batchSites returns the sites of the federation, with 16 cores each. Slurm has accounting only in the full test.
@@ -182,6 +184,15 @@ func (site *batchSite) killController() {
 		site.cluster.Run("sh", "-c", "scontrol update PartitionName=main State=INACTIVE && sleep 10")
 	}
 	site.cluster.Kill(site.system.Controller)
+	site.crashed = time.Now()
+}
+
+// endedByCrash reports whether HTCondor has ended an attempt because its schedd was killed. It does that to jobs that
+// are just starting. The job must get another attempt then.
+func (site *batchSite) endedByCrash(a userapi.Attempt) bool {
+	isOwnFailure := a.ExitCode != nil && (*a.ExitCode == 75 || *a.ExitCode == 99)
+	return site.system == sitetest.HTCondor && a.Site == site.name && a.State == "failed" && !isOwnFailure &&
+		a.Leased.Before(site.crashed) && a.Closed.After(site.crashed)
 }
 
 // checkNothingLeft returns an error if a site has open attempts, batch jobs, files of attempts, or processes of jobs.
