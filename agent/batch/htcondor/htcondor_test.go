@@ -83,11 +83,13 @@ func scheddDown(t *testing.T, s *System, site *sitetest.Site) {
 	j := batchtest.Track(t, s, spec)
 	j.Output("up")
 	site.Run("condor_qedit", j.Ref().ID, "Saved", "true") // the schedd writes its queue to disk now
-	site.Kill(sitetest.HTCondor.Controller)
-	batchtest.Unavailable(t, s, j.Ref().ID)
 
+	site.Freeze(sitetest.HTCondor.Controller) // after a kill, the shadow could evict the job
 	site.Run("touch", spec.Dir+"/go")
 	j.WaitState(batch.Ended)
+
+	site.Kill(sitetest.HTCondor.Controller)
+	batchtest.Unavailable(t, s, j.Ref().ID)
 	site.Run("rm", "-r", spec.Dir)
 	site.Repair()
 	j.WaitEnd(batch.Exited)

@@ -187,8 +187,8 @@ func (site *batchSite) killController() {
 	site.crashed = time.Now()
 }
 
-// endedByCrash reports whether HTCondor has ended an attempt because its schedd was killed. It does that to jobs that
-// are just starting. The job must get another attempt then.
+// endedByCrash reports whether HTCondor has ended an attempt because its schedd was killed. A shadow that notices
+// this evicts its job. The job must get another attempt then.
 func (site *batchSite) endedByCrash(a userapi.Attempt) bool {
 	isOwnFailure := a.ExitCode != nil && (*a.ExitCode == 75 || *a.ExitCode == 99)
 	return site.system == sitetest.HTCondor && a.Site == site.name && a.State == "failed" && !isOwnFailure &&
