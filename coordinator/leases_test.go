@@ -134,6 +134,21 @@ func TestUnconfirmedLease(t *testing.T) {
 	})
 }
 
+// TestAbortBeforeConfirm: a site has no reason to confirm the lease of an aborted job, and still gets other jobs.
+func TestAbortBeforeConfirm(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		n := startSimulated(t, t.TempDir())
+		paris, job := n.AddSite("paris"), n.Create("trial", "PHASE", "RUN")
+		paris.Poll(1, 50)
+		n.Post(job+"/phase", "PHASE", "ABORT")
+		time.Sleep(70 * time.Second)
+		n.Create("trial", "PHASE", "RUN")
+		if r := paris.Poll(1, 20); len(r.Leases) != 1 {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
 // TestRepeatedLease checks that a lease is sent again if the answer was lost, and that a confirmed lease that the
 // site has forgotten is sent again for adoption, also by the next leader.
 func TestRepeatedLease(t *testing.T) {

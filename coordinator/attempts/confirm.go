@@ -182,13 +182,15 @@ func (s *Service) TakeBackUnconfirmed(ctx context.Context) (next time.Time, err 
 	return next, errors.Join(errs...)
 }
 
-// distrustSite lets other sites get the next jobs instead of the one that has not confirmed a lease.
+// distrustSite lets other sites get the next jobs instead of the one that has not confirmed a lease. A site need not
+// confirm that of an aborted job.
 func (s *Service) distrustSite(ref siteapi.AttemptRef) {
 	s.mu.Lock()
 	u := s.unconfirmed[ref]
 	isAtFault := u != nil && !u.withheld // nil: it was confirmed just now
 	s.mu.Unlock()
-	if isAtFault {
+	isWanted := func(a state.OpenAttempt) bool { return a.Job == ref.Job && a.Epoch == ref.Epoch && !a.Cancelling }
+	if isAtFault && slices.ContainsFunc(s.cfg.State.OpenAttempts(u.site), isWanted) {
 		s.cfg.Presence.MarkConfirmed(u.site, false)
 	}
 }

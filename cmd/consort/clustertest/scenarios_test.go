@@ -34,7 +34,7 @@ func TestHistories(t *testing.T) {
 	end := time.Now().Add(*duration)
 	for round := *seed; !t.Failed(); round++ {
 		for _, s := range setups {
-			if *soak || s.short != "" {
+			if (*soak || s.short != "") && (round == *seed || time.Now().Before(end)) {
 				t.Run(s.name, func(t *testing.T) { s.runFaults(t, round, total) })
 			}
 		}
