@@ -28,7 +28,7 @@ test: $(TOOLS)/gotestsum ## all tests with the race detector; the output ends wi
 s3-server: ## versitygw, which the tests of the object store need; four minutes
 	GOBIN=$(TOOLS) go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
-soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; 50 minutes
+soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; over an hour
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
 	CGO_ENABLED=0 go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
