@@ -49,11 +49,13 @@ func TestJobsGetWhatTheyAskFor(t *testing.T) {
 		says   string
 		serves siteapi.Capabilities
 	}{
-		"gpus":      {"paris: 2 GPUs are over its limit of 0", siteapi.Capabilities{GPUs: 2}},
-		"nodes":     {"paris: 4 nodes are over its limit of 1", siteapi.Capabilities{Nodes: 4}},
-		"scratch":   {"paris: scratch space 4 TiB is over its limit of 1 TiB", siteapi.Capabilities{ScratchBytes: 5 << 40}},
-		"container": {"paris: it cannot run containers", siteapi.Capabilities{Features: []string{siteapi.FeatureContainer}}},
-		"mpi":       {"paris: it cannot run MPI jobs", siteapi.Capabilities{Features: []string{siteapi.FeatureMPI}}},
+		"gpus":    {"paris: 2 GPUs are over its limit of 0", siteapi.Capabilities{GPUs: 2}},
+		"nodes":   {"paris: 4 nodes are over its limit of 1", siteapi.Capabilities{Nodes: 4}},
+		"scratch": {"paris: scratch space 4 TiB is over its limit of 1 TiB", siteapi.Capabilities{ScratchBytes: 5 << 40}},
+		"container": {"paris: it cannot run containers", siteapi.Capabilities{
+			Features: []string{siteapi.FeatureContainer, siteapi.FeatureImage("stars", "")},
+		}},
+		"mpi": {"paris: it cannot run MPI jobs", siteapi.Capabilities{Features: []string{siteapi.FeatureMPI}}},
 		"unpack": {
 			"paris: it cannot run jobs with inputs to unpack", siteapi.Capabilities{Features: []string{siteapi.FeatureUnpack}},
 		},
