@@ -42,7 +42,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	defer logs.stop()
 
 	job := a.batchJob()
-	job.Expect()
+	job.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
 

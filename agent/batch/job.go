@@ -105,8 +105,8 @@ func (j *Job) Cancel() {
 	wake(j.tracker.queryWanted)
 }
 
-// Expect says that the job was submitted, even if its id is not known. If it has no trace, it ends after MaxMissing.
-func (j *Job) Expect() {
+// MarkSubmitted lets the Tracker look for the job, even without an id. If it has no trace, it ends after MaxMissing.
+func (j *Job) MarkSubmitted() {
 	j.tracker.mu.Lock()
 	j.submitted = true
 	j.tracker.mu.Unlock()

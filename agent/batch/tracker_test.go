@@ -307,10 +307,10 @@ func TestFindInAccounting(t *testing.T) {
 	})
 }
 
-func TestExpectedJobWithoutID(t *testing.T) {
+func TestSubmittedJobWithoutID(t *testing.T) {
 	simulate(t, &slowSystem{}, func(w *tracked) {
 		j := w.follow()
-		j.Expect()
+		j.MarkSubmitted()
 		w.awaitEnd(j, Unknown, time.Hour)
 	})
 }
