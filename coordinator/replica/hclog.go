@@ -43,10 +43,11 @@ func (l *hcLog) Log(level hclog.Level, msg string, args ...any) {
 }
 
 // isExpected reports whether a is an error of normal operation: this process has closed a connection because it stops,
-// or a snapshot was due right after the start, or too early.
+// a member has moved, or a snapshot was due right after the start, or too early.
 func isExpected(a any) bool {
 	err, ok := a.(error)
-	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, raft.ErrNothingNewToSnapshot) || isTooEarly(err))
+	return ok && (errors.Is(err, net.ErrClosed) || errors.Is(err, errMoved) ||
+		errors.Is(err, raft.ErrNothingNewToSnapshot) || isTooEarly(err))
 }
 
 // isTooEarly reports whether a snapshot must wait until a change of members is applied, as on a node that catches up.

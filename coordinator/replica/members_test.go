@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -60,5 +61,22 @@ func TestLateObserver(t *testing.T) {
 	case <-changed:
 	case <-time.After(time.Minute):
 		t.Error("the caller still waits")
+	}
+}
+
+// TestMemberMoves changes the address of a voter that answers all the time, and without which nothing is committed.
+// The race detector must find nothing, see transport.AppendEntries.
+func TestMemberMoves(t *testing.T) {
+	nodes := cluster(t, 2)
+	startAll(t, nodes)
+	for _, n := range nodes {
+		n.port.SetLocator(func(string) []string { return []string{nodes[0].listen, nodes[1].listen} })
+	}
+	for i := range 50 {
+		eventually(t, "the new address is committed", func() bool {
+			leader := leaderOf(t, nodes)
+			moved := Member{ID: others(nodes, leader)[0].id, Address: fmt.Sprintf("127.0.0.%d:1", 1+i%2), Voter: true}
+			return leader.replica.SaveMember(t.Context(), moved) == nil
+		})
 	}
 }

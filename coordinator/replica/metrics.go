@@ -57,7 +57,7 @@ func (m *metrics) gauges(r *Replica) []prometheus.Collector {
 	}
 	ofRaft := func(value func(*raft.Raft) uint64) func() float64 {
 		return func() float64 {
-			if started := r.raftForMetrics.Load(); started != nil {
+			if started := r.startedRaft.Load(); started != nil {
 				return float64(value(started))
 			}
 			return 0

@@ -142,7 +142,7 @@ func (r *Replica) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("start Raft: %w", err)
 	}
-	r.raftForMetrics.Store(r.raft)
+	r.startedRaft.Store(r.raft)
 	r.startLoops(notify)
 	r.wg.Go(func() { r.checkOldEntries(h) })
 	return nil

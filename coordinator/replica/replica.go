@@ -153,14 +153,14 @@ type Replica struct {
 	cfg Config
 
 	// Opened by Open, closed by closeOpened.
-	dirLock        *DirLock
-	wal            *wal.WAL
-	logStore       *logStore // writes to wal
-	snapshots      *raft.FileSnapshotStore
-	transport      *transport
-	raft           *raft.Raft
-	raftForMetrics atomic.Pointer[raft.Raft] // the same; nil until Raft runs
-	metrics        *metrics
+	dirLock     *DirLock
+	wal         *wal.WAL
+	logStore    *logStore // writes to wal
+	snapshots   *raft.FileSnapshotStore
+	transport   *transport
+	raft        *raft.Raft
+	startedRaft atomic.Pointer[raft.Raft] // the same; nil until Raft runs
+	metrics     *metrics
 
 	fsm           *fsm
 	applied       reachedIndex  // of the last command or configuration in the state

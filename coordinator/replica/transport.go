@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,8 +15,11 @@ import (
 // redialPause is the pause between tries to connect to a node that is off.
 const redialPause = 100 * time.Millisecond
 
-// transport is Raft's transport, with three additions: this node can give messages to its own Raft, it can stay out of
-// elections as a candidate, and it sends copies of the state (sendsnapshot.go).
+// errMoved means that a member has got another address while it answered.
+var errMoved = errors.New("the node has a new address")
+
+// transport is Raft's transport, with four additions: this node can give messages to its own Raft, it can stay out of
+// elections as a candidate, it drops answers from old addresses, and it sends copies of the state (sendsnapshot.go).
 type transport struct {
 	*raft.NetworkTransport
 	replica  *Replica
@@ -76,6 +81,24 @@ func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, re
 		return nil
 	}
 	return t.NetworkTransport.RequestPreVote(id, addr, request, response)
+}
+
+// AppendEntries sends entries to a member. If the member's address has changed meanwhile, the answer is dropped, and
+// Raft sends the entries again. Raft 1.7.3 and 1.8.0 have a data race after such an answer: updateLastAppended reads
+// the changed member without its lock.
+func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, request *raft.AppendEntriesRequest,
+	response *raft.AppendEntriesResponse) error {
+	err := t.NetworkTransport.AppendEntries(id, addr, request, response)
+	if err == nil && len(request.Entries) > 0 && t.hasMoved(id, addr) {
+		return errMoved
+	}
+	return err
+}
+
+func (t *transport) hasMoved(id raft.ServerID, from raft.ServerAddress) bool {
+	started := t.replica.startedRaft.Load()
+	return started != nil && slices.ContainsFunc(started.GetConfiguration().Configuration().Servers,
+		func(s raft.Server) bool { return s.ID == id && s.Address != from })
 }
 
 // raftStream adapts the port's stream to the types of Raft's transport.
