@@ -110,13 +110,13 @@ type unpacker struct {
 
 func (u *unpacker) unpack(src *source) error {
 	r := bufio.NewReaderSize(io.NewSectionReader(src, 0, src.r.Size()), 64<<10)
-	start, err := r.Peek(4)
+	start, err := r.Peek(10)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
 		return err
-	case string(start) == "PK\x03\x04", string(start) == "PK\x05\x06":
+	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("PK\x05\x06")):
 		return u.unpackZip(src)
-	case bytes.HasPrefix(start, []byte("BZh")):
+	case bytes.HasPrefix(start, []byte("BZh")) && bytes.HasSuffix(start, []byte("1AY&SY")): // header and first block
 		return u.unpackTar(bzip2.NewReader(r))
 	case bytes.HasPrefix(start, []byte("\x1f\x8b")):
 		plain, err := gzip.NewReader(r)

@@ -110,6 +110,13 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+// TestNameLikeHeader: a plain tar file begins with the name of its first file.
+func TestNameLikeHeader(t *testing.T) {
+	if list, err := run(t.Context(), t, tarOf(t, file("BZh9.fits")), 3); list != "BZh9.fits=xxx" || err != nil {
+		t.Errorf("%q, %v", list, err)
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	defer func(n int) { maxEntries = n }(maxEntries)
 	maxEntries = 5
