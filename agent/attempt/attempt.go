@@ -76,6 +76,7 @@ type Attempt struct {
 
 	// Used by the goroutine of Run only.
 	recovered       bool     // an earlier process or an unanswered call may have done more than is in the journal
+	submittedAgain  bool     // see submitAgain
 	foundOutputs    []output // nil: not searched yet
 	uploadBegun     bool     // by this process
 	awayNode        string   // could not complete the last upload

@@ -52,6 +52,9 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 			failpoint.Here("agent-after-exit-file")
 			return a.saveEnd(seen.Record)
 		}
+		if seen.Forgotten && !a.submittedAgain {
+			return a.submitAgain()
+		}
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}

@@ -64,6 +64,19 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	return nil
 }
 
+// submitAgain returns to the stage Submitting, because the batch system has forgotten the job. The files stay as they
+// are. So the wrapper starts the code only once, even if the first batch job appears again.
+func (a *Attempt) submitAgain() error {
+	if err := a.save(journal.Submitting, a.rt.Journal.Put, nil); err != nil {
+		return err
+	}
+	a.logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
+	a.leaveBatchJob()
+	a.setBatchID("")
+	a.submittedAgain = true
+	return nil
+}
+
 // findOrPrepareAgain looks for a job that an earlier try may have submitted. If there is none and the agent was
 // restarted, it prepares the files again, because a power cut may have emptied them.
 func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error) {

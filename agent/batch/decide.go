@@ -10,6 +10,10 @@ import (
 type Verdict struct {
 	Status        // of a live job
 	Record Record // how the job ended, if Record.Ended
+
+	// Forgotten means that the batch system has lost the job soon after the submit, and that it never started. It may be
+	// submitted again. Otherwise it ends like any job that is missing.
+	Forgotten bool
 }
 
 // evidence is everything that is known about a job.
@@ -22,6 +26,7 @@ type evidence struct {
 	cancelled bool     // the agent has requested the end of the job
 	requeued  bool     // the job waits in the queue again, although its wrapper had started before
 	removed   bool     // it waited in an array, and then the queue listed only other members
+	unsaved   bool     // this process has submitted it, and the queue has not listed it after stateDelay
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
 	exitFor time.Duration // from when the file exit was found to the queue's last answer
@@ -44,12 +49,13 @@ type evidence struct {
 //	  it never started                    | ended as the queue or the accounting say
 //	  somebody else cancelled it          | ended; the file exit would hardly say more, so the wait for it is short
 //	  it left an array while it waited    | wait for the file started; without it, somebody else cancelled the job
+//	  it was new and left no trace        | wait for the file started; without it, the job was forgotten
 //	  otherwise                           | wait for the file exit, then as the queue or the accounting say
 //	  none of them knows                  | ended for an unknown reason, after maxMissing
 func decide(e evidence) Verdict {
 	switch {
 	case e.trusted && e.status.State != "":
-		return Verdict{e.status, e.record}
+		return Verdict{Status: e.status, Record: e.record}
 	case e.exit != nil:
 		return e.byExitFile()
 	case e.goneFor == 0:
@@ -74,7 +80,9 @@ func decide(e evidence) Verdict {
 	case e.goneFor >= e.maxMissing:
 		return e.ended(Unknown, "the batch system does not list the job any more")
 	case neverStarted:
-		return e.alive()
+		v := e.alive()
+		v.Forgotten = e.unsaved && !e.cancelled && e.goneFor >= fileDelay
+		return v
 	}
 
 	v := e.alive()

@@ -29,6 +29,7 @@ type Job struct {
 	closed     bool      // only batch jobs that are left must still be cancelled
 	since      time.Time // queries that began earlier count for nothing
 
+	acceptedAt  time.Time // when the batch system answered the submit
 	startedSeen time.Time // when the wrapper's file started was first seen here; the next ones likewise
 	exitSince   time.Time
 	goneSince   time.Time
@@ -282,7 +283,8 @@ func (j *Job) update() (changed bool) {
 		j.endedAt = time.Now()
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
 	}
-	return now.State != before.State || now.Reason != before.Reason || now.Record.Ended
+	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
+		now.Record.Ended
 }
 
 // setTimes sets the times of the evidence. Only a look or a query that has been answered shows that something is missing:

@@ -15,6 +15,9 @@ const (
 	// recordDelay is how long after the end of a job the accounting is asked about its use of resources. Slurm's needs
 	// one to five seconds.
 	recordDelay = 5 * time.Second
+	// stateDelay is how long after a submit a batch system may lose the job in a crash. Slurm saves its state up to five
+	// seconds late. If an older job disappears, a person has probably removed it.
+	stateDelay = 10 * time.Second
 	// accountingRetry is how long the accounting is not asked about resources after it did not answer.
 	accountingRetry = 10 * time.Minute
 )
@@ -203,6 +206,7 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	if real >= 0 {
 		e.status = listed[real]
 		j.ref.ID = e.status.ID
+		e.unsaved = e.unsaved && begun.Sub(j.acceptedAt) < stateDelay
 	}
 
 	j.duplicates = nil

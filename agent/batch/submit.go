@@ -226,7 +226,7 @@ func (t *Tracker) deliver(s *submission, r Result) {
 	j.submitted = isFinal || j.evidence.cancelled // the end of a cancelled job is awaited
 	j.ambiguous = j.ambiguous || r.Err != nil && isFinal
 	if r.Err == nil {
-		j.ref.ID = r.ID
+		j.ref.ID, j.acceptedAt, j.evidence.unsaved = r.ID, time.Now(), true
 	}
 	if isFinal {
 		t.submits = slices.DeleteFunc(t.submits, func(other *submission) bool { return other == s })

@@ -684,3 +684,31 @@ func TestFailedStarts(t *testing.T) {
 		}
 	})
 }
+
+// TestForgotten: only a new job that never started may be submitted again when it disappears.
+func TestForgotten(t *testing.T) {
+	for name, c := range map[string]struct {
+		before    func(*tracked, *Job)
+		forgotten bool
+	}{
+		"new":             {func(w *tracked, j *Job) { w.submit(j); time.Sleep(5 * time.Second) }, true},
+		"old":             {func(w *tracked, j *Job) { w.submit(j); time.Sleep(time.Minute) }, false},
+		"started":         {func(w *tracked, j *Job) { w.submit(j); w.start(j, "1") }, false},
+		"cancelled":       {func(w *tracked, j *Job) { w.submit(j); j.Cancel() }, false},
+		"earlier process": {func(_ *tracked, j *Job) { j.MarkSubmitted() }, false},
+	} {
+		simulate(t, &slowSystem{}, func(w *tracked) {
+			j := w.follow()
+			c.before(w, j)
+			w.system.forget()
+			time.Sleep(time.Minute)
+			if j.Verdict().Forgotten {
+				w.Errorf("%s: forgotten, although its files may still appear", name)
+			}
+			time.Sleep(time.Minute)
+			if v := j.Verdict(); v.Forgotten != c.forgotten {
+				w.Errorf("%s: %+v", name, v)
+			}
+		})
+	}
+}

@@ -404,3 +404,33 @@ func (j *slurmJob) killProcesses() {
 		}
 	}
 }
+
+// TestSlurmForgets kills the controller right after a submit. The job is submitted again, but only once.
+func TestSlurmForgets(t *testing.T) {
+	w := &slurmWorld{
+		program: buildAgent(t, "", "-tags", "failpoint"), cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1}),
+	}
+	s := w.newSite(t, `options = ["--begin=now+1hour"]`)
+	s.start("")
+	crashAfter := func(submits int) {
+		s.waitSubmits(submits)
+		w.cluster.Kill(slurmtest.Controller)
+		// Whether Slurm has saved the job by now is a matter of chance.
+		w.cluster.Run("find", filepath.Join(w.cluster.Dir, "spool/controller"), "-name", "job_state*", "-delete")
+		w.cluster.Repair()
+	}
+
+	j := s.run(t, agenttest.Hello, nil)
+	crashAfter(1)
+	s.waitSubmits(2)
+	j.slurm("scontrol", "update", "JobId="+w.cluster.Run("squeue", "--noheader", "--format=%i"), "StartTime=now")
+	j.check("COMPLETED", "", 1)
+
+	j = s.run(t, agenttest.Hello, nil)
+	crashAfter(3)
+	crashAfter(4)
+	job := j.wait("the end", func(job agenttest.Job) bool { return job.EndReported })
+	if n := s.calls("sbatch returned 0"); n != 4 || !strings.Contains(job.Message, "does not list the job") {
+		t.Errorf("after %d submits: %s: %s", n, job.Phase, job.Message)
+	}
+}

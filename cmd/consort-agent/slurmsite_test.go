@@ -114,6 +114,17 @@ func (s *slurmSite) calls(what string) int {
 	return strings.Count("\n"+string(data), "\n"+what+"\n")
 }
 
+// waitSubmits waits until Slurm has accepted a number of submits.
+func (s *slurmSite) waitSubmits(want int) {
+	s.t.Helper()
+	eventually(s.t, fmt.Sprint("submit number ", want), func() string {
+		if n := s.calls("sbatch returned 0"); n < want {
+			return fmt.Sprint("there were ", n)
+		}
+		return ""
+	})
+}
+
 // start starts the agent, which dies at a failpoint if there is one.
 func (s *slurmSite) start(failpoint string) *process {
 	s.t.Helper()
