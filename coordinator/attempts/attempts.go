@@ -56,6 +56,7 @@ type Files interface {
 // Uploads are the files that sites push before they are sealed.
 type Uploads interface {
 	Offset(ctx context.Context, job string, epoch uint64, path string) (verified int64, prefixSHA256 string, err error)
+	SealedFile(job string, epoch uint64, path string) (uploads.ManifestFile, bool, error)
 	Sealed(job string, epoch uint64) (bool, error)
 	Seal(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
 	Discard(ctx context.Context, job string, epoch uint64) error

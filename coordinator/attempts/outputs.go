@@ -53,19 +53,23 @@ func (s *Service) offsetsHere(ctx context.Context, a Attempt, r siteapi.OffsetRe
 		answer.Offsets[path], answer.SHA256[path] = offset, sum
 	}
 	if answer.Sealed {
-		answer.Proofs, err = s.proveSealed(ctx, a, answer)
+		answer.Proofs, err = s.proveSealed(ctx, a, r.Paths)
 	}
 	return answer, err
 }
 
-// proveSealed does the last steps of a seal, which may have been interrupted.
-func (s *Service) proveSealed(ctx context.Context, a Attempt, there siteapi.OffsetResponse) (map[string]string, error) {
+// proveSealed does the last steps of a seal, which may have been interrupted. It leaves out paths that are not in
+// the seal: a site must not learn whether the store has the same content from somebody else.
+func (s *Service) proveSealed(ctx context.Context, a Attempt, paths []string) (map[string]string, error) {
 	proofs := map[string]string{}
 	var files []uploads.ManifestFile
-	for path, sum := range there.SHA256 {
-		if stored, err := s.cfg.Files.Stat(sum); err == nil { // the site may ask for paths that are not in the seal
-			files = append(files, uploads.ManifestFile{Path: path, Size: stored.Size, SHA256: sum})
-			proofs[path] = s.outputProof(a, path, sum, stored.Size)
+	for _, path := range paths {
+		f, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, path)
+		if err != nil {
+			return nil, err
+		}
+		if isSealed {
+			files, proofs[path] = append(files, f), s.outputProof(a, path, f.SHA256, f.Size)
 		}
 	}
 	return proofs, s.makeSafe(ctx, files)
@@ -131,7 +135,7 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 	var checks errgroup.Group
 	checks.SetLimit(32) // each may ask other nodes
 	for _, f := range part.Files {
-		checks.Go(func() error { return s.checkSealed(ctx, a, f) })
+		checks.Go(func() error { return s.checkSealed(a, f) })
 		body.Files = append(body.Files, &command.File{
 			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType,
 		})
@@ -145,7 +149,7 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 }
 
 // checkSealed fails if the attempt has not sealed a file.
-func (s *Service) checkSealed(ctx context.Context, a Attempt, f siteapi.ManifestFile) error {
+func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {
 		return fmt.Errorf("%w: the SHA-256 or the size of file %.256q is malformed", command.ErrInvalid, f.Path)
 	}
@@ -153,11 +157,13 @@ func (s *Service) checkSealed(ctx context.Context, a Attempt, f siteapi.Manifest
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	if f.Proof == "" { // an older agent
-		size, sum, err := s.cfg.Uploads.Offset(ctx, a.Job, a.Epoch, f.Path)
+		sealed, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, f.Path)
 		if err != nil {
 			return fmt.Errorf("look for sealed file %.256q: %w", f.Path, err)
 		}
-		f.Proof = s.outputProof(a, f.Path, sum, size)
+		if isSealed {
+			f.Proof = s.outputProof(a, f.Path, sealed.SHA256, sealed.Size)
+		}
 	}
 
 	isProven := hmac.Equal([]byte(f.Proof), []byte(s.outputProof(a, f.Path, f.SHA256, f.Size)))

@@ -165,6 +165,16 @@ func (us *Uploads) Sealed(job string, epoch uint64) (bool, error) {
 	return true, nil
 }
 
+// SealedFile returns a file of an attempt's seal. It reports false if the seal has no such file, or if there is no seal.
+func (us *Uploads) SealedFile(job string, epoch uint64, path string) (ManifestFile, bool, error) {
+	a, err := us.folder(attemptID{job, epoch})
+	if err != nil {
+		return ManifestFile{}, false, err
+	}
+	m, ok := a.sealedFile(path)
+	return m, ok, nil
+}
+
 func (us *Uploads) storeHas(manifest map[string]ManifestFile) bool {
 	for _, m := range manifest {
 		if _, err := us.store.Stat(m.SHA256); err != nil {
