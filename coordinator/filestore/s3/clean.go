@@ -89,6 +89,11 @@ func (s *Store) moveToBucket(ctx context.Context, f content.File, storedBefore t
 	object, err := s.statObject(f.SHA256)
 	if content.IsUnreadable(err) || err == nil && object.Size != f.Size {
 		err = s.upload(ctx, f.SHA256)
+	} else if err == nil && object.LastModified.Before(s.opened) {
+		// The object may be damaged, and the operator may have put this file here to repair it.
+		if err = s.upload(ctx, f.SHA256); content.IsUnreadable(err) {
+			err = nil
+		}
 	}
 	if err != nil {
 		return err

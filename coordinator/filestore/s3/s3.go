@@ -49,6 +49,7 @@ type Store struct {
 	cfg       Config
 	client    *minio.Client
 	transport *http.Transport
+	opened    time.Time
 
 	owned       atomic.Bool               // checkOwner has succeeded
 	silentSince atomic.Pointer[time.Time] // when a request last ran out of time
@@ -60,7 +61,7 @@ type Store struct {
 
 // Open returns a Store. It fails if the server refuses the settings, but not if it is away: jobs can still be read.
 func Open(ctx context.Context, cfg Config) (_ *Store, err error) {
-	s := &Store{cfg: cfg, largeSlots: semaphore.NewWeighted(parallelUploads)}
+	s := &Store{cfg: cfg, opened: cfg.WallClock(), largeSlots: semaphore.NewWeighted(parallelUploads)}
 	if s.client, s.transport, err = cfg.Bucket.connect(); err != nil {
 		return nil, err
 	}
