@@ -49,8 +49,8 @@ func (s *Store) MakeSafe(ctx context.Context, files []content.File) error {
 	return s.carryOut(ctx, p)
 }
 
-// Release makes all files safe without a node. If that node does not answer, one other copy is enough: the repair makes
-// more after the removal.
+// Release makes all files safe without a node. If a single node remains, it checks its copies. If the leaving node does
+// not answer, one other copy is enough: the repair makes more after the removal.
 func (s *Store) Release(ctx context.Context, node string) error {
 	remaining := slices.DeleteFunc(s.voters(), func(m replica.Member) bool { return m.ID == node })
 	onlyThere := 0
@@ -60,7 +60,7 @@ func (s *Store) Release(ctx context.Context, node string) error {
 			if len(holders) == 0 && slices.Contains(found.silent, node) {
 				onlyThere++
 			}
-			if slices.Contains(holders, node) && len(holders)-1 < min(SafeCopies, len(remaining)) {
+			if slices.Contains(holders, node) && len(holders)-1 < SafeCopies {
 				p.add(page[i], s.order(page[i].SHA256, remaining, holders...))
 			}
 		}
