@@ -40,7 +40,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 	return []api.RouteGroup{
 		uws.New(uws.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
-			Guard: guard, Files: s.files,
+			Guard:       guard,
 			SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
 		}),
 		rest.New(rest.Config{

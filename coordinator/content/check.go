@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -73,11 +75,27 @@ func (s *Store) markDamaged(sum string, f *os.File) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
 	read, _ := f.Stat()
-	if current, _ := os.Stat(s.pathOf(sum)); !os.SameFile(read, current) {
-		return
+	if current, _ := os.Stat(s.pathOf(sum)); os.SameFile(read, current) {
+		s.reportDamage(sum)
 	}
+}
+
+// markUnopenable remembers that a file cannot be opened, unless it was replaced meanwhile.
+func (s *Store) markUnopenable(sum string) {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	f, err := os.Open(s.pathOf(sum))
+	if err == nil {
+		f.Close()
+	} else if isDiskError(err) {
+		s.reportDamage(sum, "error", err)
+	}
+}
+
+// reportDamage is called while removing is locked. The details are for the log.
+func (s *Store) reportDamage(sum string, details ...any) {
 	s.log.Error("a stored file is damaged; if there is no other copy, restore it from a backup, or upload it again",
-		"file", s.pathOf(sum))
+		append(details, "file", s.pathOf(sum))...)
 	s.knownDamage.Store(sum, true)
 	if s.damaged != nil {
 		s.damaged(sum)
@@ -100,11 +118,7 @@ func (s *Store) RunChecks(ctx context.Context) error {
 			return nil
 		}
 		if err != nil {
-			s.log.Error("check the stored files; will try again", "error", err)
-			if retry.Sleep(ctx, time.Hour) != nil {
-				return nil
-			}
-			continue
+			s.log.Error("some stored files cannot be checked", "error", err)
 		}
 		if retry.Sleep(ctx, checkInterval) != nil {
 			return nil
@@ -120,7 +134,12 @@ func readError(sum string, err error) error {
 	return fmt.Errorf("read content %s: %w", sum, err)
 }
 
-func isDiskError(err error) bool { return errors.Is(err, syscall.EIO) }
+// isDiskError reports whether a local file cannot be read, and trying again would not help.
+func isDiskError(err error) bool {
+	_, isLocal := errors.AsType[*fs.PathError](err)
+	number, _ := errors.AsType[syscall.Errno](err)
+	return isLocal && !number.Temporary() && !slices.Contains([]syscall.Errno{0, syscall.ENOENT, syscall.ENOMEM}, number)
+}
 
 // IsUnreadable reports whether an error means that a file is missing or damaged, so that trying again is useless.
 func IsUnreadable(err error) bool { return errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) }

@@ -1,11 +1,14 @@
 package content_test
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -74,4 +77,31 @@ func TestBackgroundCheck(t *testing.T) {
 		_, err = s.Open(second)
 		want(t, err, content.ErrCorrupt)
 	})
+}
+
+// TestUnopenableFile checks that a file that cannot be opened counts as damaged, so that it is replaced.
+func TestUnopenableFile(t *testing.T) {
+	dir := t.TempDir()
+	s := openStore(t, dir, content.SpaceLimits{})
+	sum := put(t, s, "spectrum")
+	path := filepath.Join(dir, "sha256", sum[:2], sum)
+	check(t, os.Remove(path))
+	check(t, syscall.Mknod(path, syscall.S_IFSOCK|0o600, 0)) // even root cannot open it
+	_, err := s.Open(sum)
+	want(t, err, content.ErrCorrupt)
+	_, err = s.Stat(sum)
+	want(t, err, content.ErrCorrupt)
+	check(t, s.Verify(t.Context(), put(t, s, "spectrum")))
+}
+
+// TestCopyThatDoesNotFit checks that no byte of such a copy is read. Each try would fill the disk again.
+func TestCopyThatDoesNotFit(t *testing.T) {
+	s := openStore(t, t.TempDir(), content.SpaceLimits{
+		Statfs: func(string) (free, total int64, err error) { return 10 << 30, 100 << 30, nil },
+	})
+	errRead := errors.New("it was read")
+	for size, wanted := range map[int64]error{8 << 30: errRead, 9<<30 + 1: content.ErrDiskLow, 20 << 30: content.ErrDiskLow} {
+		_, err := s.ReceiveCopy(t.Context(), iotest.ErrReader(errRead), content.File{Size: size})
+		want(t, err, wanted)
+	}
 }

@@ -21,9 +21,9 @@ type Copy struct {
 }
 
 // ReceiveCopy reads a known file from r. The caller must pass it to StoreCopies. The error is ErrCorrupt if r has other
-// bytes.
+// bytes, and ErrDiskLow if the file does not fit.
 func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (*Copy, error) {
-	if err := s.space.checkSoft(); err != nil {
+	if err := s.space.checkRoom(want.Size); err != nil {
 		return nil, err
 	}
 	f, got, err := s.writeTemporary(ctx, io.LimitReader(r, want.Size), want.Size)

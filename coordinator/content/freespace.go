@@ -14,6 +14,10 @@ type SpaceLimit struct {
 	Bytes    int64
 }
 
+func (l SpaceLimit) isAbove(bytes int64, fraction float64) bool {
+	return bytes < l.Bytes && fraction < l.Fraction
+}
+
 var (
 	defaultSoft = SpaceLimit{Fraction: 0.10, Bytes: 5 << 30}
 	defaultHard = SpaceLimit{Fraction: 0.03, Bytes: 1 << 30}
@@ -85,8 +89,22 @@ func (s *space) low() (soft, hard bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	isBelow := func(l SpaceLimit) bool { return bytes < l.Bytes && fraction < l.Fraction }
-	return isBelow(s.limits.Soft), isBelow(s.limits.Hard), nil
+	return s.limits.Soft.isAbove(bytes, fraction), s.limits.Hard.isAbove(bytes, fraction), nil
+}
+
+// checkRoom is checkSoft, and also fails if a file of this size would leave less than the hard limit.
+func (s *space) checkRoom(size int64) error {
+	if err := s.checkSoft(); err != nil {
+		return err
+	}
+	bytes, fraction, err := s.free()
+	if err != nil || bytes == 0 {
+		return err
+	}
+	if left := bytes - size; s.limits.Hard.isAbove(left, fraction*float64(left)/float64(bytes)) {
+		return s.diskLowError()
+	}
+	return nil
 }
 
 // checkSoft fails with ErrDiskLow if the free space is below a limit.

@@ -81,7 +81,7 @@ type Store struct {
 	knownDamage sync.Map           // by SHA-256
 	damaged     func(sum string)
 	justChecked Marks
-	uploads     uploadTimes
+	holds       holds
 
 	// buffers are for copying and hashing. Most stored files are small logs, for which a new buffer takes longer than
 	// copying.
@@ -297,8 +297,11 @@ func (s *Store) open(sum string) (*os.File, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", sum, ErrNotFound)
 	}
+	if isDiskError(err) {
+		s.markUnopenable(sum)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("open content: %w", err)
+		return nil, readError(sum, err)
 	}
 	return f, nil
 }
@@ -321,9 +324,9 @@ func (s *Store) Stat(sum string) (File, error) {
 	return File{SHA256: sum, Size: info.Size()}, nil
 }
 
-// RemoveUnused removes a stored file, unless it was stored (or stored again) at the time since or later. The zero time
-// removes it in any case. It reports whether the file does not exist any more. Readers that have the file open can
-// continue.
+// RemoveUnused removes a stored file, unless it is held, or was stored (or stored again) at the time since or later.
+// With the zero time, its age does not matter. It reports whether the file does not exist any more. Readers that have
+// the file open can continue.
 func (s *Store) RemoveUnused(ctx context.Context, sum string, since time.Time) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -341,7 +344,7 @@ func (s *Store) RemoveUnused(ctx context.Context, sum string, since time.Time) (
 	if err != nil {
 		return false, fmt.Errorf("read the size of a stored file: %w", err)
 	}
-	if !since.IsZero() && !info.ModTime().Before(since) {
+	if s.holds.has(sum) || !since.IsZero() && !info.ModTime().Before(since) {
 		return false, nil
 	}
 
@@ -354,12 +357,14 @@ func (s *Store) RemoveUnused(ctx context.Context, sum string, since time.Time) (
 }
 
 // Walk calls fn for each stored file, with the time when it was last stored, in the order of the SHA-256. It stops at
-// the first error. It may leave out files that are stored or removed meanwhile.
+// the first error of fn, but continues after a folder that cannot be listed. It may leave out files that are stored or
+// removed meanwhile.
 func (s *Store) Walk(fn func(File, time.Time) error) error {
+	var failure error
 	for i := range 256 {
 		entries, err := os.ReadDir(filepath.Join(s.dir, "sha256", fmt.Sprintf("%02x", i)))
 		if err != nil {
-			return fmt.Errorf("list content: %w", err)
+			failure = fmt.Errorf("list content: %w", err)
 		}
 		for _, e := range entries {
 			info, err := e.Info()
@@ -371,7 +376,7 @@ func (s *Store) Walk(fn func(File, time.Time) error) error {
 			}
 		}
 	}
-	return nil
+	return failure
 }
 
 // compare reads an open file. It fails with ErrCorrupt if the content has changed, and remembers that.

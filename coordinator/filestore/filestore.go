@@ -157,5 +157,5 @@ func (s *Service) Verify(ctx context.Context, sum string) error {
 // LowSpace is that of this node's disk.
 func (s *Service) LowSpace() (soft, hard bool, err error) { return s.disk.LowSpace() }
 
-// BeginUpload is that of this node's disk.
-func (s *Service) BeginUpload() (done func()) { return s.disk.BeginUpload() }
+// Hold is that of this node's disk.
+func (s *Service) Hold(sum string) (release func()) { return s.disk.Hold(sum) }

@@ -32,9 +32,7 @@ func (h *Housekeeper) removeUnreferenced(ctx context.Context, now time.Time, nex
 			return err
 		}
 		for _, sum := range unused {
-			if _, err := h.cfg.Files.RemoveUnused(ctx, sum, storedBefore); err != nil {
-				return fmt.Errorf("remove content %s: %w", sum, err)
-			}
+			h.removeFile(ctx, sum, storedBefore)
 		}
 	}
 }
@@ -77,7 +75,7 @@ func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read seals: %w", err)
 	}
-	before := h.cfg.Files.OldestUpload(h.cfg.WallClock().Add(-h.cfg.FileGrace))
+	before := h.cfg.WallClock().Add(-h.cfg.FileGrace)
 	err = h.cfg.Files.Walk(func(file content.File, modified time.Time) error {
 		if ctx.Err() != nil || modified.After(before) || sealed[file.SHA256] {
 			return ctx.Err()
@@ -89,13 +87,20 @@ func (h *Housekeeper) removeUnrecorded(ctx context.Context) error {
 		if !errors.Is(err, state.ErrNotFound) {
 			return err
 		}
-		_, err = h.cfg.Files.RemoveUnused(ctx, file.SHA256, before)
-		return err
+		h.removeFile(ctx, file.SHA256, before)
+		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("remove files without a record: %w", err)
+		err = fmt.Errorf("remove files without a record: %w", err)
 	}
-	return h.cfg.Uploads.DiscardExcept(ctx, h.mayUpload)
+	return errors.Join(err, h.cfg.Uploads.DiscardExcept(ctx, h.mayUpload))
+}
+
+// removeFile only logs an error, so that one file does not stop the removal of all others.
+func (h *Housekeeper) removeFile(ctx context.Context, sum string, storedBefore time.Time) {
+	if _, err := h.cfg.Files.RemoveUnused(ctx, sum, storedBefore); err != nil && ctx.Err() == nil {
+		h.cfg.Logger.Warn("remove an unused file; will try again", "error", err)
+	}
 }
 
 // mayUpload reports whether an attempt is open at this moment. It is called for each one, because attempts begin while

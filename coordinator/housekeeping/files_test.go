@@ -22,8 +22,7 @@ type busy struct {
 func (b *busy) Propose(context.Context, *command.Command) (*command.Result, error) {
 	return &command.Result{Done: true}, nil
 }
-func (b *busy) LastTime() time.Time                     { return time.Time{} }
-func (b *busy) OldestUpload(before time.Time) time.Time { return before }
+func (b *busy) LastTime() time.Time { return time.Time{} }
 func (b *busy) Active(string) *state.ActiveJob {
 	return &state.ActiveJob{Epoch: 1, AttemptOpen: b.begun}
 }

@@ -43,7 +43,6 @@ type Leases interface {
 type Files interface {
 	RemoveUnused(ctx context.Context, sha256 string, since time.Time) (bool, error)
 	Walk(fn func(content.File, time.Time) error) error
-	OldestUpload(before time.Time) time.Time
 }
 
 // Uploads are the files that sites push before they are sealed.

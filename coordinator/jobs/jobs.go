@@ -38,6 +38,7 @@ type Files interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
 	Open(sha256 string) (*content.Reader, error)
 	Stat(sha256 string) (content.File, error)
+	Hold(sha256 string) (release func())
 	LowSpace() (soft, hard bool, err error)
 }
 

@@ -21,9 +21,10 @@ type Uploads struct {
 	owner   string
 	max     int64 // bytes of the user's files; 0: no limit
 	left    int64 // -1: not read yet
+	holds   []func()
 }
 
-// Uploads returns where to store the files of one request of p.
+// Uploads returns where to store the files of one request of p. The caller must call Release.
 func (s *Service) Uploads(p auth.Principal) *Uploads {
 	return &Uploads{service: s, owner: p.Owner(), left: -1}
 }
@@ -40,8 +41,19 @@ func (u *Uploads) Put(ctx context.Context, r io.Reader, limit int64) (content.Fi
 		return content.File{}, fmt.Errorf("%w: the files of your jobs would need more than %s; delete old jobs",
 			command.ErrOverLimit, config.Size(u.max).Text())
 	}
+	if err == nil {
+		u.holds = append(u.holds, u.service.cfg.Files.Hold(stored.SHA256))
+	}
 	u.left -= stored.Size
 	return stored, err
+}
+
+// Release ends the request. Until then its files are kept, although no job has them.
+func (u *Uploads) Release() {
+	for _, release := range u.holds {
+		release()
+	}
+	u.holds = nil
 }
 
 func (u *Uploads) readLeft(v *state.View) error {

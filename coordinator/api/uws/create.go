@@ -35,9 +35,9 @@ func (h *Handlers) createJob(c *fiber.Ctx) error {
 		return err
 	}
 
-	endUpload := h.Files.BeginUpload()
-	defer endUpload()
-	form, err := readForm(c, request.FormLimits(), h.Jobs.Uploads(request.Principal(c)))
+	uploads := h.Jobs.Uploads(p)
+	defer uploads.Release()
+	form, err := readForm(c, request.FormLimits(), uploads)
 	if err != nil {
 		return err
 	}

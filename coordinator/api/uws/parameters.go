@@ -77,9 +77,9 @@ func (h *Handlers) postParameters(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	endUpload := h.Files.BeginUpload()
-	defer endUpload()
-	form, err := readForm(c, request.FormLimits(), h.Jobs.Uploads(request.Principal(c)))
+	uploads := h.Jobs.Uploads(t.Principal)
+	defer uploads.Release()
+	form, err := readForm(c, request.FormLimits(), uploads)
 	if err != nil {
 		return err
 	}
@@ -96,16 +96,16 @@ func (h *Handlers) putParameter(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	endUpload := h.Files.BeginUpload()
-	defer endUpload()
-	form, err := h.readParameterBody(c, t, name)
+	uploads := h.Jobs.Uploads(t.Principal)
+	defer uploads.Release()
+	form, err := h.readParameterBody(c, t, name, uploads)
 	if err != nil {
 		return err
 	}
 	return h.updateFromForm(c, t, form)
 }
 
-func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string) (*request.Form, error) {
+func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, uploads request.Store) (*request.Form, error) {
 	j, err := h.Jobs.Get(request.Context(c), t.Principal, t.list, t.id)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string) (*requ
 	if in == nil {
 		return request.ParseValue(c, name, request.FormLimits())
 	}
-	return request.ParseFile(c, in.Name, request.FormLimits(), h.Jobs.Uploads(request.Principal(c)))
+	return request.ParseFile(c, in.Name, request.FormLimits(), uploads)
 }
 
 // changeableTarget is readTarget for a job that is PENDING and that the caller can change. It is called before the body

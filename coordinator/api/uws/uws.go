@@ -33,7 +33,6 @@ type Config struct {
 	// Authority returns the IRI with which the identifiers of provenance begin.
 	Authority func() string
 	Guard     *auth.Guard
-	Files     Files
 	// SilentSince returns since when a site has been offline, or the zero time if it is online. May be nil.
 	SilentSince func(site string) time.Time
 	// Explain returns why a job is in its phase, for its user. It may return "". Nil: the reason in the job's record.
@@ -42,12 +41,6 @@ type Config struct {
 	Available func() error
 	// Started is when this node was started, for VOSI.
 	Started time.Time
-}
-
-// Files is the content store.
-type Files interface {
-	// BeginUpload protects the files of a request from removal until done is called.
-	BeginUpload() (done func())
 }
 
 // Handlers answers the requests.

@@ -111,8 +111,9 @@ func (h *Handlers) readPost(c *fiber.Ctx, store request.Store) (*codeForm, *requ
 
 // postForm runs the code. If a value is wrong, the form is shown again with all that the user entered.
 func (h *Handlers) postForm(c *fiber.Ctx) error {
-	defer h.Files.BeginUpload()()
-	f, form, err := h.readPost(c, h.Jobs.Uploads(request.Principal(c)))
+	uploads := h.Jobs.Uploads(request.Principal(c))
+	defer uploads.Release()
+	f, form, err := h.readPost(c, uploads)
 	if err != nil {
 		return err
 	}

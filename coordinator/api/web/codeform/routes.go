@@ -14,7 +14,6 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/page"
-	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
@@ -35,12 +34,9 @@ type Config struct {
 	FormKey     []byte // 32 bytes, the same on all nodes; encrypts what forms keep
 }
 
-// Files stores what users upload.
+// Files has what users have uploaded.
 type Files interface {
-	request.Store
 	Stat(sha256 string) (content.File, error)
-	// BeginUpload protects the files of a request from removal until done is called.
-	BeginUpload() (done func())
 }
 
 // Handlers answers the requests.
