@@ -70,9 +70,10 @@ func parseJobs(out string) ([]job, error) {
 	return slices.DeleteFunc(jobs, func(j job) bool { return j.ID == 0 || !batch.ValidName(j.Name) }), err
 }
 
-// states are OAR's states. An unknown state is that of a job which may run.
+// states are OAR's states. Others are those of a job which may run, such as Launching. If a job counted as waiting
+// after its wrapper has started, the Tracker would take it for a requeued one.
 var states = map[string]batch.State{
-	"Waiting": batch.Queued, "toLaunch": batch.Queued, "Launching": batch.Queued, "toAckReservation": batch.Queued,
+	"Waiting": batch.Queued, "toLaunch": batch.Queued, "toAckReservation": batch.Queued,
 	"Hold": batch.Held, "Suspended": batch.Suspended, "Resuming": batch.Suspended,
 	"Finishing": batch.Ending, "toError": batch.Ending, "Terminated": batch.Ended, "Error": batch.Ended,
 }

@@ -108,3 +108,10 @@ func FuzzOutput(f *testing.F) {
 		}
 	})
 }
+
+// TestLaunchingJobDoesNotWait: its wrapper may start before OAR stores the state Running.
+func TestLaunchingJobDoesNotWait(t *testing.T) {
+	if got := (job{State: "Launching"}).status().State; got != batch.Running {
+		t.Error(got)
+	}
+}
