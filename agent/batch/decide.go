@@ -27,6 +27,7 @@ type evidence struct {
 	requeued  bool     // the job waits in the queue again, although its wrapper had started before
 	removed   bool     // it waited in an array, and then the queue listed only other members
 	unsaved   bool     // this process has submitted it, and the queue has not listed it after stateDelay
+	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
 	exitFor time.Duration // from when the file exit was found to the queue's last answer
@@ -172,6 +173,9 @@ func (e evidence) knownCause() (cause Cause, reason string) {
 	cause, reason = e.status.Cause, e.status.Reason
 	if cause == "" && e.record.Ended {
 		cause, reason = e.record.Cause, e.record.Reason
+	}
+	if cause == OverRunLimit && e.suspended && e.exit == nil { // at the run limit, the wrapper would have reported
+		return Preempted, "its wall time passed while it was suspended"
 	}
 	if cause == Exited && e.exit == nil {
 		return Unknown, fmt.Sprintf("its start script ended without a report%s", suffix(": ", reason))

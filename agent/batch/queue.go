@@ -225,6 +225,7 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	}
 	e.requeued = e.requeued || waits && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
 
+	e.suspended = e.suspended || e.status.State == Suspended
 	note(&j.goneSince, e.status.State == Ended || e.status.State == "")
 	note(&j.stuckSince, e.status.State == Stuck)
 	if between(j.stuckSince, begun) >= j.tracker.cfg.StuckTime {
