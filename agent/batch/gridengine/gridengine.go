@@ -47,11 +47,11 @@ func New(parallel string) (*System, error) {
 
 // Queue returns the jobs of the agent's account. Grid Engine does not list a job after its end.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.runner.Query(ctx, "qstat", "-xml", "-u", s.user, "-s", "prs", "-g", "d")
+	out, err := s.runner.Query(ctx, "qstat", "-xml", "-u", s.user, "-s", "prs", "-g", "d", "-r", "-f", "-ne")
 	if err != nil {
 		return nil, err
 	}
-	list, err := parseQueue(out)
+	list, err := parseQueue(out, time.Now())
 	s.explainErrors(ctx, list)
 	return list, err
 }

@@ -76,6 +76,7 @@ func TestFaults(t *testing.T) {
 		t.Run("Jobs", func(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, *System, *sitetest.Site){
 				"Refused": refused, "CannotStart": cannotStart, "Deleted": deletedByAdministrator, "Directives": directives,
+				"NoProfile": noProfile,
 			} {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
@@ -149,6 +150,47 @@ func refused(t *testing.T, s *System, _ *sitetest.Site) {
 // directives checks that a parameter of a job cannot set options of qsub.
 func directives(t *testing.T, s *System, _ *sitetest.Site) {
 	batchtest.Track(t, s, newSpec(t, "true\n#$ -q missing.q\n-q missing.q\n")).WaitEnd(batch.Exited)
+}
+
+// noProfile checks that the wrapper is no login shell, whose name would begin with a hyphen.
+func noProfile(t *testing.T, s *System, _ *sitetest.Site) {
+	j := batchtest.Track(t, s, newSpec(t, "cat /proc/$PPID/cmdline; echo end"))
+	if got := j.Output("end"); !strings.HasPrefix(got, "/bin/sh") {
+		t.Errorf("the wrapper is %q", got)
+	}
+	j.WaitEnd(batch.Exited)
+}
+
+// TestSilentNode stops the daemon of the node. Jobs end only when they are aborted, or when their wall time is over.
+func TestSilentNode(t *testing.T) {
+	t.Parallel()
+	sitetest.AsAccount(t, sitetest.GridEngine, sitetest.Options{}, func(t *testing.T, site *sitetest.Site) {
+		site.Run("sh", "-c", `cd "$0" && qconf -sconf | sed 's/^max_unheard.*/max_unheard 00:00:12/' >global &&
+			qconf -Mconf global`, site.Dir)
+		s := newSystem(t)
+		aborted, healthy := startJob(t, s), startJob(t, s)
+		spec := newSpec(t, "echo up; exec sleep 600")
+		spec.RunLimit = time.Hour
+		late := batchtest.Track(t, s, spec)
+		late.Output("up")
+
+		site.Freeze("execd")
+		defer site.Thaw("execd")
+		aborted.Cancel()
+		aborted.WaitState(batch.Ended)
+
+		out := site.Run("qstat", "-xml", "-u", sitetest.Account, "-r", "-f", "-ne")
+		for after, want := range map[time.Duration]batch.Cause{time.Hour: "", 2 * time.Hour: batch.NodeFailed} {
+			list, err := parseQueue(out, time.Now().Add(after))
+			causes := map[string]batch.Cause{}
+			for _, listed := range list {
+				causes[listed.ID] = listed.Cause
+			}
+			if err != nil || len(list) != 3 || causes[late.Ref().ID] != want || causes[healthy.Ref().ID] != "" {
+				t.Errorf("after %v: %+v, %v", after, list, err)
+			}
+		}
+	})
 }
 
 func deletedByAdministrator(t *testing.T, s *System, site *sitetest.Site) {

@@ -28,6 +28,23 @@ type listedJob struct {
 	State    string `xml:"state"`
 	Start    string `xml:"JAT_start_time"`
 	Instance string `xml:"queue_name"`
+	Requests []struct {
+		Name  string `xml:"name,attr"`
+		Value string `xml:",chardata"`
+	} `xml:"hard_request"`
+
+	isNodeSilent bool
+}
+
+// isLost reports whether the node of a job does not answer, although the job is deleted or its wall time is over. Grid
+// Engine lists such a job until the node is back. Before that time, the code may still run well.
+func (j listedJob) isLost(now time.Time) bool {
+	isOver := parseState(j.State) == batch.Ending
+	for _, r := range j.Requests {
+		start, wall := parseTime(j.Start), parseWall(r.Value)
+		isOver = isOver || r.Name == "h_rt" && wall > 0 && !start.IsZero() && now.Sub(start) > wall
+	}
+	return j.isNodeSilent && isOver
 }
 
 func parseListing(out string) (listing, error) {
@@ -38,12 +55,12 @@ func parseListing(out string) (listing, error) {
 	return l, nil
 }
 
-func parseQueue(out string) ([]batch.Status, error) {
+func parseQueue(out string, now time.Time) ([]batch.Status, error) {
 	l, err := parseListing(out)
 	jobs := append(l.Running, l.Waiting...)
-	for _, in := range l.Instances { // a site can make -f the default
+	for _, in := range l.Instances {
 		for _, j := range in.Jobs {
-			j.Instance = in.Name
+			j.Instance, j.isNodeSilent = in.Name, strings.Contains(in.State, "u")
 			jobs = append(jobs, j)
 		}
 	}
@@ -54,6 +71,9 @@ func parseQueue(out string) ([]batch.Status, error) {
 		_, s.Node, _ = strings.Cut(j.Instance, "@")
 		if s.State == batch.Stuck {
 			s.Reason = "it is in the error state " + j.State
+		}
+		if j.isLost(now) {
+			s.State, s.Cause, s.Reason = batch.Ended, batch.NodeFailed, "its node does not answer"
 		}
 		list = append(list, s)
 	}

@@ -31,7 +31,7 @@ func compare[T any](t *testing.T, got, want T) {
 }
 
 func TestParseQueue(t *testing.T) {
-	list, err := parseQueue(recorded(t, "qstat.xml"))
+	list, err := parseQueue(recorded(t, "qstat.xml"), time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestParseQueue(t *testing.T) {
 	})
 
 	for _, out := range []string{"", "<comunication_error/>", recorded(t, "qstat.xml")[:900]} {
-		if _, err := parseQueue(out); !errors.Is(err, batch.ErrUnavailable) {
+		if _, err := parseQueue(out, time.Now()); !errors.Is(err, batch.ErrUnavailable) {
 			t.Errorf("%.30q: %v", out, err)
 		}
 	}
@@ -117,7 +117,7 @@ func FuzzParse(f *testing.F) {
 		parseErrors(out)
 		parseMemory(out)
 		parseHistory(out)
-		if list, err := parseQueue(out); err != nil && len(list) > 0 {
+		if list, err := parseQueue(out, time.Now()); err != nil && len(list) > 0 {
 			t.Errorf("jobs from a damaged answer: %v", list)
 		}
 		if c, err := parseCapacity(out, nil); err == nil && len(c.Partitions) == 0 {

@@ -109,7 +109,8 @@ func options(spec batch.Spec) []string {
 	if spec.Owner != "" {
 		args = append(args, "-ac", "owner="+notInOwner.ReplaceAllString(spec.Owner, "_"))
 	}
-	return append(args, "-terse", "-N", spec.Name, "-S", "/bin/sh", "-wd", spec.Dir, "-j", "y", "-o", batch.LogFile,
+	return append(args, "-terse", "-N", spec.Name, "-wd", spec.Dir, "-j", "y", "-o", batch.LogFile,
+		"-S", "/usr/bin/env", // /bin/sh would start as a login shell, and read the profile of the account
 		"-C", "", // qsub would read options from any line that starts with #$, also inside a user's parameter
 		"-w", "e", // refuse a job that no queue could run
 		"-r", "n", "-b", "n", "-m", "n")
