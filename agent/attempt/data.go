@@ -71,7 +71,8 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 	return placeFailure(ctx, in, err)
 }
 
-// readOnlyFolders returns the folders that a sandbox protects: the linked ones, and all others of the policy.
+// readOnlyFolders returns the folders that a sandbox protects: the linked ones, and all others of the policy. A path
+// of the policy that has links is returned too, so that no job can replace these links.
 func (a *Attempt) readOnlyFolders(linked []string, site *Permission) []string {
 	if !a.rt.Sandboxed {
 		return linked
@@ -79,7 +80,7 @@ func (a *Attempt) readOnlyFolders(linked []string, site *Permission) []string {
 	all := slices.Clone(linked)
 	for _, path := range site.ReadOnly {
 		if root, err := staging.OpenDataFolder(path, a.rt.Private); err == nil {
-			all = append(all, root.Name())
+			all = append(all, slices.Compact([]string{root.Name(), path})...)
 			root.Close()
 		}
 	}

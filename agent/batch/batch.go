@@ -49,7 +49,7 @@ type Spec struct {
 	ReadOnlyDir string // folder next to WorkDir that the code must not change, absolute; may be empty
 	Wrapper     string // absolute path of the script that WriteWrapper wrote
 
-	DataFolders []string // with the site's data and software; a sandbox shows them read-only. Absolute paths without links
+	DataFolders []string // with the site's data and software, absolute; a sandbox protects them, or links to them
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit

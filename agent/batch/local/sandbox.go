@@ -22,7 +22,7 @@ import (
 type Sandbox struct {
 	program string
 	home    string   // of the account; empty: none
-	mounts  []string // arguments of bwrap
+	fixed   []string // paths that are read-only for jobs
 	hidden  []string // folders that are empty for jobs
 	tmp     string   // folder that is private to each job; empty: none
 	exposed []string // secret files whose folder cannot be hidden
@@ -48,7 +48,7 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 		return nil, fmt.Errorf("%s is setuid, so the agent could not signal its processes", program)
 	}
 	s := &Sandbox{program: program, home: homeDir()}
-	if err := s.computeMounts(protected); err != nil {
+	if err := s.choosePaths(protected); err != nil {
 		return nil, err
 	}
 	if err := s.probe(ctx, protected); err != nil {
@@ -57,23 +57,10 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 	return s, nil
 }
 
-// computeMounts computes the mounts. Their order matters: a later mount covers an earlier one.
-func (s *Sandbox) computeMounts(protected Protected) error {
-	fixed, err := s.chooseFolders(protected)
-	if err != nil {
+// choosePaths chooses the paths that are read-only, hidden or private for all jobs.
+func (s *Sandbox) choosePaths(protected Protected) (err error) {
+	if s.fixed, err = s.chooseFolders(protected); err != nil {
 		return err
-	}
-
-	// A mount point cannot be renamed. So no job can replace these folders.
-	s.mount("--bind", parents(append(fixed, s.hidden...)))
-	s.mount("--ro-bind", fixed)
-	for _, file := range s.exposed {
-		if file, err := realPath(file); err == nil {
-			s.mounts = append(s.mounts, "--ro-bind", os.DevNull, file)
-		}
-	}
-	for _, dir := range s.hidden {
-		s.mounts = append(s.mounts, "--tmpfs", dir)
 	}
 
 	// Sockets of the account's other programs are in /tmp, such as those of ssh-agent and tmux.
@@ -84,12 +71,63 @@ func (s *Sandbox) computeMounts(protected Protected) error {
 	return nil
 }
 
-// mount adds mounts of directories at their own paths, parents first.
-func (s *Sandbox) mount(how string, dirs []string) {
-	slices.Sort(dirs)
-	for _, dir := range slices.Compact(dirs) {
-		s.mounts = append(s.mounts, how, dir, dir)
+// protectingMounts returns the mounts that protect the agent's files and the paths of a job's data folders. Their order
+// matters: a later mount covers an earlier one.
+func (s *Sandbox) protectingMounts(data []string) []string {
+	fixed := slices.Clone(s.fixed)
+	for _, dir := range data {
+		fixed = append(fixed, linkFolders(dir)...) // a link cannot be a mount point, so its folder must be read-only
 	}
+	fixed = slices.DeleteFunc(fixed, func(dir string) bool { return dir == "/" }) // only root can change it
+
+	// A mount point cannot be renamed. So no job can replace these folders.
+	all := mounts("--dev-bind", parents(slices.Concat(fixed, s.hidden, withoutLinks(data))))
+	all = append(all, mounts("--ro-bind", fixed)...)
+	for _, file := range s.exposed {
+		if file, err := realPath(file); err == nil {
+			all = append(all, "--ro-bind", os.DevNull, file)
+		}
+	}
+	for _, dir := range slices.Concat(s.hidden, s.loginFolders()) {
+		all = append(all, "--tmpfs", dir)
+	}
+	return all
+}
+
+// mounts returns the arguments that mount directories at their own paths, parents first.
+func mounts(how string, dirs []string) (args []string) {
+	for _, dir := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
+		args = append(args, how, dir, dir)
+	}
+	return args
+}
+
+// linkFolders returns the folders of all links that are followed on the way to a path.
+func linkFolders(path string) (dirs []string) {
+	for todo := []string{path}; len(todo) > 0 && len(dirs) < maxLinks; todo = todo[1:] {
+		for part := filepath.Clean(todo[0]); part != filepath.Dir(part); part = filepath.Dir(part) {
+			target, err := os.Readlink(part)
+			if err != nil {
+				continue
+			}
+			dir, err := realPath(filepath.Dir(part))
+			if err != nil {
+				continue
+			}
+			if !filepath.IsAbs(target) {
+				target = filepath.Join(dir, target)
+			}
+			dirs, todo = append(dirs, dir), append(todo, target)
+		}
+	}
+	return dirs
+}
+
+// maxLinks ends the search in a loop of links.
+const maxLinks = 255
+
+func withoutLinks(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return len(linkFolders(path)) > 0 })
 }
 
 // loginFolders returns the folders by which a job could start processes outside the sandbox or log in elsewhere. It
@@ -108,14 +146,11 @@ func (s *Sandbox) loginFolders() []string {
 	return existing
 }
 
-// command returns the arguments that run a program in the sandbox, with additional mounts.
-func (s *Sandbox) command(own []string, argv ...string) []string {
+// command returns the arguments that run a program in the sandbox, with a job's data folders and own mounts.
+func (s *Sandbox) command(data, own []string, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
-	all := append([]string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}, s.mounts...)
-	for _, dir := range s.loginFolders() {
-		all = append(all, "--tmpfs", dir)
-	}
-	all = append(all, own...)
+	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
+	all = slices.Concat(all, s.protectingMounts(data), own, mounts("--ro-bind", withoutLinks(data)))
 	for _, dir := range s.hidden {
 		all = append(all, "--remount-ro", dir)
 	}
@@ -131,20 +166,20 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 	if s.tmp != "" && spec.TmpDir != "" {
 		own = append([]string{"--bind", spec.TmpDir, s.tmp}, own...)
 	}
-	return s.command(own, argv...), nil
+	return s.command(spec.DataFolders, own, argv...), nil
 }
 
 // attemptMounts returns the mounts of the attempt's folder. It is a single mount, so that a job can rename its
-// temporary files to outputs. The data folders of the job follow.
+// temporary files to outputs.
 func attemptMounts(spec batch.Spec) ([]string, error) {
-	var own Sandbox
+	var own []string
 	for _, dir := range []string{filepath.Dir(spec.WorkDir), spec.Dir} {
 		dir, err := realPath(dir)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(own.mounts, filepath.Dir(dir)) { // it is part of the first mount
-			own.mount("--bind", []string{dir})
+		if !slices.Contains(own, filepath.Dir(dir)) { // it is part of the first mount
+			own = append(own, "--bind", dir, dir)
 		}
 	}
 	if spec.ReadOnlyDir != "" {
@@ -152,10 +187,9 @@ func attemptMounts(spec batch.Spec) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		own.mount("--ro-bind", []string{fixed})
+		own = append(own, "--ro-bind", fixed, fixed)
 	}
-	own.mount("--ro-bind", slices.Clone(spec.DataFolders))
-	return own.mounts, nil
+	return own, nil
 }
 
 // isSandboxed reports whether a process has a user namespace of its own, as all jobs in a sandbox have. The process
@@ -189,7 +223,7 @@ for f do
 done`
 	files := append([]string{strconv.Itoa(len(protected.Secrets))},
 		append(slices.Clone(protected.Secrets), protected.ReadOnly...)...)
-	argv := s.command(nil, append([]string{shell, "-c", script, shell}, files...)...)
+	argv := s.command(nil, nil, append([]string{shell, "-c", script, shell}, files...)...)
 	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("bubblewrap does not work here: %w: %.300q", err, strings.TrimSpace(string(out)))

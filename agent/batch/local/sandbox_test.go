@@ -121,6 +121,36 @@ func TestSandboxHides(t *testing.T) {
 	}
 }
 
+// TestSandboxDataFolders: a job can replace neither a data folder nor anything on the way to it.
+func TestSandboxDataFolders(t *testing.T) {
+	f := newFixture(t)
+	box, agent := newSandbox(t, f.jobs)
+	f.cfg.Sandbox = box
+	f.Restart(t)
+	top := filepath.Dir(filepath.Dir(agent)) // no mount for the data may uncover the agent's folder
+	if err := errors.Join(
+		os.MkdirAll(top+"/store/archive", 0o700), os.Mkdir(top+"/links", 0o700), os.MkdirAll(top+"/more/links", 0o700),
+		os.Symlink("../more/links/second", top+"/links/first"), os.Symlink(top+"/store", top+"/more/links/second"),
+		os.Symlink(top+"/store/archive", top+"/above/third"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	spec := submit(t, f, func(s *batch.Spec) {
+		s.TmpDir = "" // a private /tmp would hide the folders
+		s.DataFolders = []string{top + "/store/archive", top + "/links/first/archive", top + "/above/third"}
+	}, "exec >said; cd '"+top+`' && ls links/first/archive && touch store/other || exit 3
+for path in store/archive store links/first links more/links/second more above/third; do
+	mv $path $path.old && echo renamed $path && mv $path.old $path
+done
+touch store/archive/file && echo wrote
+cat above/agent/agent.key
+exit 0`)
+	a := f.ended(t, spec.Name)
+	if said, err := os.ReadFile(filepath.Join(spec.WorkDir, "said")); !a.Succeeded() || err != nil || len(said) > 0 {
+		t.Errorf("%+v, %v: %s", a, err, said)
+	}
+}
+
 // canConfine reports whether the kernel can keep jobs from sending signals to others.
 func canConfine() bool {
 	const version, withScopes = 1, 6
