@@ -30,19 +30,20 @@ func enter(ctx context.Context, c policy.Software, job Job) ([]string, error) {
 		}
 	}
 
-	var command, imageEnv []string
+	var check, command, imageEnv []string
 	var err error
 	switch c.Container {
 	case policy.Charliecloud:
-		command = charliecloud(c, job)
+		check, command = recheckBundle(c), charliecloud(c, job)
 		imageEnv, err = readBundle(c)
 	case policy.Apptainer:
-		command, err = apptainer(c, job), checkImageFile(ctx, c)
+		command = apptainer(c, job)
+		check, err = checkImageFile(ctx, c)
 	case policy.Podman: // it finds the image by its digest
 		command = podman(c, job)
 	}
 	front := strings.Join(slices.Concat(c.Path, []string{""}), ":")
-	return slices.Concat(asAccount(), command,
+	return slices.Concat(check, asAccount(), command,
 		[]string{"/bin/sh", "-c", setVariables, front}, imageEnv, innerVariables(job), []string{"--"}), err
 }
 

@@ -48,6 +48,25 @@ func readBundle(c policy.Software) ([]string, error) {
 	return slices.DeleteFunc(config.Process.Env, isUnusable), checkMountPoints(c)
 }
 
+// recheck returns a command that starts its last arguments only if the image is still the pinned one, because a job can
+// wait for days in the batch queue. The shell command isPinned gets the image as $1, its digest as $2, and stamp as $3.
+func recheck(c policy.Software, isPinned, stamp string) []string {
+	const rest = ` || { echo "the image $1 on $(command -p uname -n) is missing or was replaced" >&2; exit 126; }
+shift 3; exec "$@"`
+	return []string{"/bin/sh", "-c", isPinned + rest, "consort", c.From, c.Image, stamp}
+}
+
+func recheckBundle(c policy.Software) []string {
+	return recheck(c, `command -p grep -qF "\"$2\"" "$1/umoci.json"`, "")
+}
+
+// recheckFile reads the file only if its size or time differ from those of the file that the agent has read.
+func recheckFile(c policy.Software, read *unix.Stat_t) []string {
+	const isPinned = `[ "$(command -p stat -Lc '%s %Y' "$1")" = "$3" ] ||
+	[ "$(command -p sha256sum <"$1")" = "${2#*:}  -" ]`
+	return recheck(c, isPinned, fmt.Sprint(read.Size, read.Mtim.Sec))
+}
+
 func notPinned(c policy.Software, digest string) error {
 	return fmt.Errorf("the image %s has the digest %s, but the policy pins %s", c.From, digest, c.Image)
 }
@@ -72,21 +91,21 @@ var (
 	fileDigests sync.Map
 )
 
-// checkImageFile compares the SHA-256 of a file with the pinned digest.
-func checkImageFile(ctx context.Context, c policy.Software) error {
+// checkImageFile compares the SHA-256 of a file with the pinned digest. It returns the check for the compute node.
+func checkImageFile(ctx context.Context, c policy.Software) ([]string, error) {
 	var info unix.Stat_t
 	if err := unix.Stat(c.From, &info); err != nil {
-		return fmt.Errorf("the image %s: %w", c.From, err)
+		return nil, fmt.Errorf("the image %s: %w", c.From, err)
 	}
 	version := fmt.Sprint(c.From, " ", info.Ino, info.Size, info.Ctim)
 	select {
 	case r := <-hashing.DoChan(version, func() (any, error) { return fileDigest(c.From, version) }):
 		if r.Err == nil && r.Val != c.Image {
-			return notPinned(c, r.Val.(string))
+			return nil, notPinned(c, r.Val.(string))
 		}
-		return r.Err
+		return recheckFile(c, &info), r.Err
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"consort/agent/policy"
 	"consort/shared/definition"
@@ -41,15 +42,55 @@ func TestUntriedRuntimes(t *testing.T) {
 		}}
 		setup.Mount([]string{"/data"})
 		launch, err := setup.Launch(t.Context(), job)
-		want := slices.Concat([]string{"srun"}, asAccount(), strings.Fields(c.want), inner)
+		check, _ := checkImageFile(t.Context(), setup.container) // Podman has no file, and no check
+		want := slices.Concat([]string{"srun"}, check, asAccount(), strings.Fields(c.want), inner)
 		if got := launch.Command([]string{"srun"}, []string{"code"}); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v\n got %q\nwant %q", err, got, want)
 		}
 	}
 
 	write(t, sif, "another image")
-	if err := checkImageFile(t.Context(), policy.Software{From: sif, Image: digest}); !strings.Contains(fmt.Sprint(err), "pins") {
+	_, err := checkImageFile(t.Context(), policy.Software{From: sif, Image: digest})
+	if !strings.Contains(fmt.Sprint(err), "pins") {
 		t.Errorf("a replaced file: %v", err)
+	}
+}
+
+// TestImageReplacedInQueue: the runtime starts only if the node still has the image that the agent has checked.
+func TestImageReplacedInQueue(t *testing.T) {
+	dir, digest := t.TempDir(), fmt.Sprintf("sha256:%x", sha256.Sum256([]byte("image")))
+	for _, name := range []string{"consort", "dev", "proc", "sys", "tmp"} {
+		write(t, dir+"/rootfs/"+name+"/file", "")
+	}
+	write(t, dir+"/config.json", "{}")
+	origin := `{"from_descriptor_path": {"descriptor_walk": [{"digest": "` + digest + `"}]}}`
+
+	for _, c := range []struct{ runtime, program, from, file, pinned string }{
+		{policy.Charliecloud, "ch-run", dir, dir + "/umoci.json", origin},
+		{policy.Apptainer, "apptainer", dir + "/a.sif", dir + "/a.sif", "image"},
+	} {
+		write(t, c.file, c.pinned)
+		setup := Setup{container: policy.Software{Container: c.runtime, From: c.from, Image: digest}}
+		launch, err := setup.Launch(t.Context(), Job{Dir: dir})
+		if err != nil {
+			t.Fatal(err)
+		}
+		argv := append(launch.Enter[:slices.Index(launch.Enter, c.program)], "echo", "started")
+		want := func(text string, starts bool) {
+			t.Helper()
+			out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
+			if !strings.Contains(string(out), text) || (err == nil) != starts {
+				t.Errorf("%s: %q, %v", c.runtime, out, err)
+			}
+		}
+
+		want("started", true)
+		if err := os.Chtimes(c.file, time.Time{}, time.Unix(1, 0)); err != nil {
+			t.Fatal(err)
+		}
+		want("started", true)
+		write(t, c.file, "another image")
+		want("was replaced", false)
 	}
 }
 
