@@ -224,8 +224,9 @@ type policySummary struct {
 	tags       []string          // words by which users choose sites
 	software   map[string]string // declared versions by name
 	containers []string          // features
-	drain      bool              // true: no job is accepted
-	problem    string            // why
+	images     siteapi.Images
+	drain      bool   // true: no job is accepted
+	problem    string // why
 }
 
 func (r policySummary) equal(other policySummary) bool { return reflect.DeepEqual(r, other) }
@@ -249,7 +250,7 @@ func (p *policyFile) summary() policySummary {
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		data: now.DataURLs(), software: now.Versions(), containers: now.Containers()}
+		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images()}
 }
 
 // describePolicyError describes an error in the policy for people at other sites. It names the place of the first

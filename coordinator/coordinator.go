@@ -296,7 +296,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 // buildLeaderWork creates the services that run only on the leader.
 func (s *Server) buildLeaderWork(guard *auth.Guard) {
 	s.scheduler = scheduler.New(scheduler.Config{
-		State: s.state, Leases: s.attempts, Files: s.files, Presence: s.presence, Guard: guard,
+		State: s.state, Leases: s.attempts, Files: s.files, Definitions: s.definitions, Presence: s.presence, Guard: guard,
 		Hub: s.hub, Changes: &s.changes, Logger: s.cfg.Logger.With("part", "scheduler"), Now: s.log.now, MaybeRestored: s.maybeRestored,
 	})
 	s.scheduler.Share(s.replica)

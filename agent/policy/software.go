@@ -50,6 +50,22 @@ func (p *Policy) Containers() (features []string) {
 	return slices.Compact(features)
 }
 
+// Images returns where each software is, or nil if none is in a container.
+func (p *Policy) Images() siteapi.Images {
+	images, hasContainer := siteapi.Images{}, false
+	for name, s := range p.Software {
+		if s.Container != "" {
+			images[name], hasContainer = s.Image, true
+		} else if s.NeedsSetup() || len(s.Path) > 0 {
+			images[name] = ""
+		}
+	}
+	if !hasContainer {
+		return nil
+	}
+	return images
+}
+
 const notAPath = "%q is not an absolute path without colons"
 
 func isPath(s string) bool { return filepath.IsAbs(s) && !strings.ContainsAny(s, ":\x00") }

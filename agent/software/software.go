@@ -29,8 +29,9 @@ type Setup struct {
 // Choose returns the Setup for the software of a definition, or why the site cannot provide it.
 func Choose(p *policy.Policy, needed []definition.Software) (Setup, error) {
 	s := Setup{modulesInit: p.ModulesInit}
-	var inside, outside string // names
+	var names []string
 	for _, need := range needed {
+		names = append(names, need.Name)
 		has := p.Software[need.Name]
 		if err := checkImage(need, has); err != nil {
 			return s, err
@@ -41,17 +42,15 @@ func Choose(p *policy.Policy, needed []definition.Software) (Setup, error) {
 		}
 
 		switch {
-		case has.Container != "" && inside == "":
-			inside, s.container = need.Name, has
-		case has.Container != "" && has.Image == s.container.Image:
+		case has.Container != "" && s.container.Container == "":
+			s.container = has
+		case has.Container != "":
 			s.container.Path = slices.Concat(has.Path, s.container.Path)
 			s.container.Options = slices.Concat(s.container.Options, has.Options)
 			s.Mount(has.Bind)
-		case has.NeedsSetup() || len(has.Path) > 0:
-			outside = need.Name
 		}
 	}
-	if inside != "" && outside != "" {
+	if inside, outside := p.Images().Conflict(slices.Values(names)); inside != "" {
 		return s, fmt.Errorf("the code needs %s and %s, but the site has only the first in that container", inside, outside)
 	}
 	return s, nil

@@ -117,7 +117,7 @@ func advise(j *jobs.Job, sites []shape.Site, answers []Answer) (advice []string)
 
 	found := map[shape.Field][]shape.Change{} // one for each site that would accept the job
 	for change, sites := range affected {
-		for _, refusal := range change.Needs(j.Job, j.Spec).Refusals(sites) {
+		for _, refusal := range change.Needs(j.Job, j.Spec).AddSoftware(j.Definition).Refusals(sites) {
 			if refusal == nil {
 				found[change.Field] = append(found[change.Field], change)
 			}

@@ -86,7 +86,7 @@ func (s *Scheduler) needsAndProblem(id string) (needs *shape.Needs, problem erro
 	if err != nil {
 		return nil, err
 	}
-	return needs, problem
+	return needs.AddSoftware(s.definitionOf(needs.Code())), problem
 }
 
 // refusals returns for each online site why it cannot run a job, or that one of them can.

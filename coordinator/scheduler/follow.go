@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/definition"
 	"consort/shared/uws"
 )
 
@@ -143,6 +144,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, err
 	}
 	s.checkCode(v, needs.Code())
+	needs.AddSoftware(s.definitions[needs.Code()])
 	s.queue.Put(queue.Job{
 		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
 	})
@@ -201,12 +203,20 @@ func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, err e
 	return shape.From(j, spec), large.String(), nil
 }
 
-// checkCode finds out whether the jobs of a version of a definition can start, unless that is known.
+// checkCode finds out whether the jobs of a version of a definition can start, and reads the definition. It does
+// so once for each version.
 func (s *Scheduler) checkCode(v *state.View, code shape.Code) {
 	if _, known := s.blocked[code]; !known {
 		s.blocked[code] = s.codeProblem(v, code)
 		s.queue.Block(code, s.blocked[code] != nil)
+		s.definitions[code] = s.definitionOf(code)
 	}
+}
+
+// definitionOf returns the definition of a code, or nil if it cannot be read. codeProblem reports that.
+func (s *Scheduler) definitionOf(code shape.Code) *definition.Definition {
+	d, _ := s.cfg.Definitions.OfJob(code.Definition, code.Version)
+	return d
 }
 
 // codeProblem returns why no job of a version of a definition can start: an operator has closed it, or a file is missing.

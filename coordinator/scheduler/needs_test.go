@@ -20,6 +20,7 @@ var needy = map[string]string{
 	"scratch":   `resources = { scratch = "4 TiB" }`,
 	"container": `software = [{ name = "stars", image = "registry.example/stars:1" }]`,
 	"mpi":       ``,
+	"two":       `software = [{ name = "tool" }, { name = "sky" }, { name = "other" }]`,
 	"unpack":    `input = [{ name = "set", unpack = true, required = false }]`,
 }
 
@@ -78,5 +79,24 @@ func TestJobsGetWhatTheyAskFor(t *testing.T) {
 		if status, e := w.Site.Call(a.Path()+"/close", siteapi.CloseRequest{}, nil); e != nil {
 			t.Fatalf("%d %+v", status, e)
 		}
+	}
+}
+
+// TestSoftwareInOnePlace: a job waits for a site that has all its software in one container, or none of it.
+func TestSoftwareInOnePlace(t *testing.T) {
+	w := coordtest.NewWorld(t, func(c *coordinator.Config) {
+		c.OfflineAfter = time.Hour
+		c.Definitions = append(c.Definitions, definitions.Folder{Name: "needy", FS: needyDefinitions()})
+	})
+	job, r := w.Run("two"), w.Site.PollRequest(1, 1)
+	r.Images = siteapi.Images{"sky": "sha256:1", "tool": ""}
+	if got := w.SendPoll(w.Site, r); len(got.Leases) != 0 {
+		t.Fatal("leased to a site that cannot serve it")
+	}
+	w.WantReason(job, "paris: it cannot run sky together with tool, which is not in the same container")
+
+	r.Images, r.Wait = siteapi.Images{"sky": "sha256:1", "tool": "sha256:1"}, 20
+	if got := w.SendPoll(w.Site, r); len(got.Leases) != 1 {
+		t.Fatalf("%+v", got)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -44,16 +45,22 @@ type Files interface {
 	LowSpace() (soft, hard bool, err error)
 }
 
+// Definitions has the published definitions.
+type Definitions interface {
+	OfJob(name, version string) (*definition.Definition, error)
+}
+
 // Config is the configuration of a Scheduler.
 type Config struct {
-	State    State
-	Leases   Leases
-	Files    Files
-	Presence *sites.Presence
-	Guard    *auth.Guard
-	Hub      *watch.Hub
-	Changes  *Changes // of the state
-	Logger   *slog.Logger
+	State       State
+	Leases      Leases
+	Files       Files
+	Definitions Definitions
+	Presence    *sites.Presence
+	Guard       *auth.Guard
+	Hub         *watch.Hub
+	Changes     *Changes // of the state
+	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.
 	Now func() time.Time
 	// MaybeRestored means that the state may come from a backup.
@@ -73,6 +80,7 @@ type Scheduler struct {
 	granted map[string]struct{}   // jobs whose leases are being written to the log
 
 	// The others are used by Run alone.
+	definitions   map[shape.Code]*definition.Definition // nil for one that cannot be read
 	began         time.Time
 	reviewed      time.Time // see review
 	unreviewed    bool
@@ -94,6 +102,7 @@ func New(cfg Config) *Scheduler {
 func (s *Scheduler) reset() {
 	s.queue = queue.New(s.cfg.State.Accounts().FairGroup)
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
+	s.definitions = map[shape.Code]*definition.Definition{}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.

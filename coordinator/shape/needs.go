@@ -42,6 +42,7 @@ type resources struct {
 	nodeMemory   int64 // bytes on each node
 	scratchBytes int64
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
+	software     string // names of all software of the code, if there are several; see joinLines
 }
 
 // Of returns what a job needs.
@@ -73,6 +74,22 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 			nodeMemory: r.MemoryBytes, scratchBytes: r.ScratchBytes, features: joinLines(spec.Resources.GetFeatures()),
 		}),
 	}
+}
+
+// AddSoftware adds the names of the software that the job's code needs, which are not in the records of the job. It
+// returns n. With a nil definition, only the agent checks whether a site can provide them together.
+func (n *Needs) AddSoftware(d *definition.Definition) *Needs {
+	if d == nil || len(d.Software) < 2 {
+		return n
+	}
+	var names []string
+	for _, s := range d.Software {
+		names = append(names, s.Name)
+	}
+	r := n.resources.Value()
+	r.software = joinLines(names)
+	n.resources = unique.Make(r)
+	return n
 }
 
 // Code returns the code that the job runs.

@@ -121,6 +121,9 @@ func (s *Shape) check(site *Site) Reason {
 	if r := s.checkPolicy(&needs, p, false); r.Rule != "" {
 		return r
 	}
+	if inside, outside := p.Images.Conflict(eachLine(needs.software)); inside != "" {
+		return Reason{Rule: RuleFeature, what: inside + " together with " + outside + ", which is not in the same container"}
+	}
 	if !canGet(s.urls, p) {
 		return Reason{Rule: RuleURL}
 	}

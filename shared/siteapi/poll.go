@@ -1,6 +1,9 @@
 package siteapi
 
-import "time"
+import (
+	"iter"
+	"time"
+)
 
 // EnrolRequest registers the site's public key. It needs a one-time token from the coordinator's administrator.
 type EnrolRequest struct {
@@ -49,6 +52,8 @@ type PollRequest struct {
 
 	// Software has the versions that the site's policy declares, by the names that definitions use.
 	Software map[string]string `json:"software,omitempty"`
+	// Images says where the software of the site's policy is. A site without containers leaves it out.
+	Images Images `json:"images,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
@@ -153,4 +158,24 @@ func FeatureImage(software, digest string) string {
 		return software + " in a container"
 	}
 	return software + " in the image " + digest
+}
+
+// Images has the digest of the container image of each software by its name, or "" if it is installed on the nodes.
+type Images map[string]string
+
+// Conflict returns one of the named software that is in a container, and one that is not in the same container. No
+// code can use both. It returns empty names if there is no such pair. Software without an entry may be anywhere.
+func (images Images) Conflict(names iter.Seq[string]) (inside, outside string) {
+	for name := range names {
+		switch image, known := images[name]; {
+		case image != "" && inside == "":
+			inside = name
+		case known && (image == "" || image != images[inside]):
+			outside = name
+		}
+	}
+	if inside == "" || outside == "" {
+		return "", ""
+	}
+	return inside, outside
 }

@@ -110,12 +110,9 @@ func (u *user) checkContainer(dir string) {
 	u.provideSky(sky)
 	pinned := u.run("pinned")
 	u.wantError(u.run("sky"), "has the digest "+digest+", but the policy pins "+other)
-	eventually(u, "the job says why it waits", func() error {
-		if text := u.mustGet(jobPath(pinned, "")); !strings.Contains(text, "it cannot run sky in the image "+digest) {
-			return errors.New(text)
-		}
-		return nil
-	})
+	u.wantWaiting(pinned, "it cannot run sky in the image "+digest)
+	u.publishSky("both", `}, { name = "awk"`, "", "")
+	u.wantWaiting(u.run("both"), "it cannot run sky together with awk")
 
 	data, err := os.MkdirTemp("/var/tmp", "archive") // the container has its own /tmp
 	defer os.RemoveAll(data)
@@ -152,7 +149,8 @@ func (u *user) publishSky(name, software, resources, run string) {
 
 func (u *user) provideSky(s policy.Software, data ...policy.Data) {
 	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": s}, Data: data}
-	for _, name := range []string{"sky", "pinned"} {
+	p.Software["awk"] = policy.Software{Path: []string{"/usr/bin"}}
+	for _, name := range []string{"sky", "pinned", "both"} {
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}
 	writePolicy(u, filepath.Join(u.dir, "agent", "policy.toml"), p)
@@ -172,6 +170,16 @@ func (u *user) wantReport(job userapi.Ref, task int, parts ...string) {
 	u.Helper()
 	u.wait(job, uws.Completed)
 	u.wantParts(u.mustGet(jobPath(job, fmt.Sprintf("/results/report/%d.txt", task))), parts...)
+}
+
+func (u *user) wantWaiting(job userapi.Ref, reason string) {
+	u.Helper()
+	eventually(u, "the job says why it waits", func() error {
+		if text := u.mustGet(jobPath(job, "")); !strings.Contains(text, reason) {
+			return errors.New(text)
+		}
+		return nil
+	})
 }
 
 func (u *user) wantError(job userapi.Ref, part string) {
