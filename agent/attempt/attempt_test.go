@@ -23,6 +23,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/unpack"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -322,6 +323,15 @@ func TestReadChunk(t *testing.T) {
 	}
 	if chunk, at, err = a.dir.readChunk(stdoutFile, 1<<40); at != 10 || err != nil {
 		t.Errorf("beyond the end: %d bytes at %d, %v", len(chunk), at, err)
+	}
+}
+
+// TestUnpackLimitAllowsRetry: another site may have a higher limit.
+func TestUnpackLimitAllowsRetry(t *testing.T) {
+	var failure *Failure
+	err := placeFailure(t.Context(), &input{}, unpack.ErrTooLarge)
+	if !errors.As(err, &failure) || failure.Class != definition.ClassSiteTransient {
+		t.Errorf("got %#v", err)
 	}
 }
 

@@ -151,8 +151,8 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 		return err // the step is repeated, and fetches the file again
 	case errors.Is(err, unpack.ErrInvalid):
 		return failf(definition.ClassUser, "%v", err)
-	case errors.Is(err, unpack.ErrTooLarge):
-		return failf(definition.ClassSiteConfig, "%v", err)
+	case errors.Is(err, unpack.ErrTooLarge): // another site may have a higher limit
+		return failf(definition.ClassSiteTransient, "%v", err)
 	}
 	return preparationFailure(err)
 }
