@@ -3,6 +3,7 @@ package attempt
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"consort/agent/batch"
 	"consort/agent/software"
@@ -18,7 +19,7 @@ var markLaunched = []string{"/bin/sh", "-c", `: >../meta/` + launchFile + ` && e
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
 	launch, err := site.Setup.Launch(ctx, software.Job{
-		Dir: string(a.dir), Env: p.Env, GPUs: a.lease.Resources.GPUs > 0,
+		Dir: string(a.dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.lease.Resources.GPUs > 0,
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -42,6 +43,18 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 		p.Reports[i] = launch.Report(report)
 	}
 	return nil
+}
+
+// keptVariables returns the names of the variables that the definition or the agent has set.
+func keptVariables(env []string, d *definition.Definition, site *Permission) (names []string) {
+	for _, v := range env {
+		name, value, _ := strings.Cut(v, "=")
+		_, isDefined := d.Run.Environment[name]
+		if ofSite, found := site.Variables[name]; isDefined || !found || value != ofSite {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // checkLaunched returns a Failure if a job has ended before the start of its code.

@@ -23,6 +23,11 @@ consort_load() { module load "$1" || consort_fail "the module $1 cannot be loade
 
 consort_set() { export "$1"; }
 
+# A kept variable has its present value again after the last step.
+consort_kept=()
+consort_keep() { [ -z "${!1+set}" ] || consort_kept+=("$1=${!1}"); }
+for consort_name in "${!CONSORT_@}"; do consort_keep "$consort_name"; done
+
 consort_conda() {
 	[ -d "$1/conda-meta" ] || consort_fail "$1 is no conda environment"
 	export CONDA_PREFIX=$1 CONDA_DEFAULT_ENV=$1 PATH=$1/bin:$PATH
@@ -32,11 +37,12 @@ consort_conda() {
 }
 
 export USER=${USER:-$(/usr/bin/id -un)} # modules use it in paths
-export LOGNAME=$USER
+export LOGNAME=${LOGNAME:-$USER}
 consort_work=$PWD
 while [ "$1" != -- ]; do
 	"consort_$1" "$2" </dev/null >&2 # standard input and output belong to the code
 	shift 2
 done
 shift
+for consort_variable in ${consort_kept[@]+"${consort_kept[@]}"}; do consort_set "$consort_variable"; done
 cd "$consort_work" && exec -- "$@"

@@ -69,10 +69,11 @@ func checkImage(need definition.Software, has policy.Software) error {
 // Mount adds folders of the site to those that a container gets.
 func (s *Setup) Mount(dirs []string) { s.container.Bind = slices.Concat(s.container.Bind, dirs) }
 
-// Job is what a container must know about a job.
+// Job is what modules and containers must know about a job.
 type Job struct {
 	Dir  string   // has the folders work and tmp
 	Env  []string // of the code, as NAME=value
+	Keep []string // names of variables that modules and conda must not change, in addition to CONSORT_*
 	GPUs bool
 }
 
@@ -103,7 +104,7 @@ func (l Launch) Report(argv []string) []string {
 
 // Launch returns the commands for a job. It fails if the image is not the pinned one.
 func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
-	l.Activate = s.activate()
+	l.Activate = s.activate(job.Keep)
 	if s.container.Container != "" {
 		l.Enter, err = enter(ctx, s.container, job)
 	}
@@ -113,7 +114,7 @@ func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
 //go:embed activate.bash
 var activateScript string
 
-func (s Setup) activate() []string {
+func (s Setup) activate(keep []string) []string {
 	var steps []string
 	if len(s.modules) > 0 {
 		steps = append(steps, "init", s.modulesInit)
@@ -131,7 +132,12 @@ func (s Setup) activate() []string {
 	if len(steps) == 0 {
 		return nil
 	}
-	return slices.Concat([]string{"/bin/bash", "--norc", "-c", activateScript, "consort"}, steps, []string{"--"})
+
+	command := []string{"/bin/bash", "--norc", "-c", activateScript, "consort"}
+	for _, name := range keep {
+		command = append(command, "keep", name)
+	}
+	return slices.Concat(command, steps, []string{"--"})
 }
 
 // condaVariables returns what packages and "conda env config vars" have set. Most environments have none of these files.

@@ -119,10 +119,23 @@ func TestCondaScripts(t *testing.T) {
 	write(t, prefix+"/conda-meta/state", `{"env_vars": {"A": "$(state)", "D": "***unset***"}}`)
 	write(t, prefix+"/etc/conda/env_vars.d/p.json", `{"A": "package", "B": "package"}`)
 	write(t, prefix+"/etc/conda/activate.d/p.sh", "export C=script; echo noise; cat; cd /; set -- x; false")
-	argv := append(Setup{conda: []string{prefix}}.activate(), "sh", "-c", `echo "$A,$B,$C,$D,$0,${PWD##*/}"; cat`, "--")
+	argv := append(Setup{conda: []string{prefix}}.activate(nil), "sh", "-c", `echo "$A,$B,$C,$D,$0,${PWD##*/}"; cat`, "--")
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Stdin = strings.NewReader("input")
 	if out, err := cmd.Output(); err != nil || string(out) != "$(state),package,script,,--,software\ninput" {
+		t.Errorf("%q, %v", out, err)
+	}
+}
+
+func TestKeptVariables(t *testing.T) {
+	testenv.Need(t, "bash")
+	prefix := t.TempDir()
+	write(t, prefix+"/conda-meta/state", `{"env_vars": {"A": "state"}}`)
+	write(t, prefix+"/etc/conda/activate.d/p.sh", "export CONSORT_JOB=script SITE=script; unset B")
+	argv := Setup{conda: []string{prefix}}.activate([]string{"A", "B"})
+	cmd := exec.CommandContext(t.Context(), argv[0], append(argv[1:], "/bin/sh", "-c", `echo "$A,$B,$CONSORT_JOB,$SITE"`)...)
+	cmd.Env = []string{"A=$(a) *", "B=b", "CONSORT_JOB=j", "SITE=site"}
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "$(a) *,b,j,script\n" {
 		t.Errorf("%q, %v", out, err)
 	}
 }

@@ -37,6 +37,7 @@ multiplicity = "0..1"
 [run]
 script = "report.sh"
 command = ["sh", "{script}", "{input.image}"]
+environment = { OMP_NUM_THREADS = "{resource.cores}" }
 %s
 
 [[output]]
@@ -50,7 +51,7 @@ content_type = "text/plain"
 const skyScript = `exec >"$SLURM_PROCID.txt"
 . /etc/os-release
 echo "$(sky) at $(command -v sky) from $SKY_FROM on $NAME"
-echo "task $SLURM_PROCID in $PWD with modules $LOADEDMODULES"
+echo "task $SLURM_PROCID in $PWD with modules $LOADEDMODULES and $OMP_NUM_THREADS thread"
 [ -z "$CONDA_PREFIX" ] || python -c 'import erfa; print(erfa.__file__)'
 cat "$CONSORT_PARAMS" "$@" && : >"$HOME/a" && : >"$TMPDIR/a"
 `
@@ -67,7 +68,7 @@ func TestSoftware(t *testing.T) {
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"bin/sky": {Data: []byte("#!/bin/sh\necho sky 2.2\n"), Mode: 0o755},
 		"modules/sky/2": {Data: []byte("#%Module\nputs stderr {loading gcc 12.1}\nprepend-path PATH " + dir +
-			"/bin\nsetenv SKY_FROM module\nsetenv SKY_USER $env(USER)\n")},
+			"/bin\nsetenv SKY_FROM module\nsetenv SKY_USER $env(USER)\nsetenv OMP_NUM_THREADS 64\n")},
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func (u *user) checkModules(dir string) {
 	sky := policy.Software{Modules: []string{"sky/2"}, Environment: map[string]string{"MODULEPATH": dir + "/modules"}}
 	u.provideSky(sky)
 	job := u.run("sky")
-	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2")
+	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2 and 1 thread")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), "sky 2.2")
 
 	sky.Modules = []string{"sky/9"}
