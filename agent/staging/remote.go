@@ -182,7 +182,7 @@ func (r *remoteFile) header() http.Header {
 		return http.Header{"Range": {fmt.Sprintf("bytes=%d-", r.note.Bytes)}}
 	case !r.note.Complete:
 		return nil
-	case r.note.Version.ETag != "":
+	case r.note.Version.ETag != "" && !r.note.Version.AnyQuery: // the answer 304 has no size
 		return http.Header{"If-None-Match": {r.note.Version.ETag}}
 	}
 	// If-Modified-Since would miss a file that was replaced with an older one.
@@ -256,6 +256,7 @@ func diskError(err error) error {
 // remoteVersion is what a server says about the version of a file.
 type remoteVersion struct {
 	Source         string // key of the URL after redirects; files at different URLs can have the same ETag
+	AnyQuery       bool   // Source is without the query; see ignoreQuery
 	ETag, Modified string // only if they are strong validators (RFC 9110, section 8.8)
 	Size           int64  // bytes; -1: not known
 	Private        bool   // the server forbids using the response for other requests
@@ -297,7 +298,18 @@ func versionOf(resp *http.Response) (v remoteVersion, offset int64) {
 			v.Size, offset = -1, -1
 		}
 	}
+	v.ignoreQuery(resp)
 	return v, offset
+}
+
+// ignoreQuery removes the query from the source if a redirect has led there. Object stores and CDNs put a new signature
+// there for each request. A query can also select the file, so a strong ETag and the size must identify the version.
+func (v *remoteVersion) ignoreQuery(resp *http.Response) {
+	target, isRedirected := *resp.Request.URL, resp.Request.Response != nil
+	if isRedirected && target.RawQuery != "" && v.ETag != "" && v.Size > 0 && resp.StatusCode != http.StatusNotModified {
+		target.RawQuery = ""
+		v.Source, v.AnyQuery = noteKey(target.String()), true
+	}
 }
 
 // digestOf returns the SHA-256 in base64 that a server names for the file (RFC 9530), or "".

@@ -119,6 +119,24 @@ func TestCachedURLIsNeverStale(t *testing.T) {
 	}
 }
 
+// TestSignedRedirect: the target of a redirect has another query each time.
+func TestSignedRedirect(t *testing.T) {
+	var requests atomic.Int64
+	sign := func(w http.ResponseWriter, r *http.Request) { to(fmt.Sprint("/b?signature=", requests.Add(1)))(w, r) }
+	const first, again = "[bytes=0-0][bytes=0-0]", "[bytes=0-0][bytes=0-0][][]"
+
+	o, cut := newOrigin(t), with("ETag", `"1"`, with("Content-Length", "6", text("abc")))
+	o.want("abcdef", "[][][bytes=3-][bytes=3-]", sign, cut, sign, tagged("abcdef", `"1"`))
+	o.want("abcdef", first, sign, tagged("unsent", `"1"`))
+	o.want("size", again, sign, tagged("size", `"1"`), sign, tagged("size", `"1"`))
+	o.want("ETag", again, sign, tagged("ETag", `"2"`), sign, tagged("ETag", `"2"`))
+	o.want("path", again, to("/c?a"), tagged("path", `"2"`), to("/c?a"), tagged("path", `"2"`))
+
+	o, day := newOrigin(t), time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC) // a time does not identify a file
+	o.want("one", "[][]", sign, dated("one", day))
+	o.want("two", again, sign, dated("two", day), sign, dated("two", day))
+}
+
 func TestCachedURLNeedsPermission(t *testing.T) {
 	o, file := newOrigin(t), tagged("one", `"1"`)
 	o.want("one", "[]", file)
