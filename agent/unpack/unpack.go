@@ -39,7 +39,8 @@ const (
 	// maxZipIndex limits the list of entries of a zip file in bytes, because all of it is kept in memory.
 	maxZipIndex = 32 << 20
 	// maxTarHeaders limits the bytes of a tar file that are not content.
-	maxTarHeaders = 400 << 20
+	maxTarHeaders  = 400 << 20
+	gzipHeaderSize = 10 // bytes
 )
 
 // maxEntries limits the number of files and folders. Tests lower it.
@@ -110,6 +111,7 @@ type unpacker struct {
 
 func (u *unpacker) unpack(src *source) error {
 	r := bufio.NewReaderSize(io.NewSectionReader(src, 0, src.r.Size()), 64<<10)
+	padded := io.MultiReader(r, bytes.NewReader(make([]byte, gzipHeaderSize))) // see isPadding
 	start, err := r.Peek(10)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
@@ -117,9 +119,9 @@ func (u *unpacker) unpack(src *source) error {
 	case bytes.HasPrefix(start, []byte("PK\x03\x04")), bytes.HasPrefix(start, []byte("PK\x05\x06")):
 		return u.unpackZip(src)
 	case bytes.HasPrefix(start, []byte("BZh")) && bytes.HasSuffix(start, []byte("1AY&SY")): // header and first block
-		return u.unpackTar(bzip2.NewReader(r))
+		return u.unpackTar(bzip2.NewReader(padded))
 	case bytes.HasPrefix(start, []byte("\x1f\x8b")):
-		plain, err := gzip.NewReader(r)
+		plain, err := gzip.NewReader(padded)
 		if err != nil {
 			return err
 		}
@@ -161,17 +163,18 @@ func (u *unpacker) addZipEntry(f *zip.File) error {
 
 func (u *unpacker) unpackTar(r io.Reader) error {
 	limited := &io.LimitedReader{R: r, N: u.left + maxTarHeaders}
-	all, before := tar.NewReader(limited), limited.N
+	all := tar.NewReader(mustContinue{limited})
 	for n := range maxEntries + 1 {
 		h, err := all.Next()
 		switch {
 		case limited.N == 0:
 			return u.tooLarge
-		case errors.Is(err, io.EOF) && limited.N < before:
-			_, err := io.Copy(io.Discard, limited) // the checksum of a compressed file is at its end
-			return err
+		case errors.Is(err, io.EOF) && n == 0:
+			return readRest(onlyZeros{}, limited) // other formats begin with zeros too
+		case errors.Is(err, io.EOF):
+			return readRest(io.Discard, limited)
 		case err != nil && n == 0:
-			return fmt.Errorf("unknown format (%w); supported: zip, tar, tar.gz, tar.bz2", err)
+			return unknownFormat(err)
 		case err != nil:
 			return err
 		}
@@ -180,6 +183,46 @@ func (u *unpacker) unpackTar(r io.Reader) error {
 		}
 	}
 	return errTooMany
+}
+
+func unknownFormat(err error) error {
+	return fmt.Errorf("unknown format (%w); supported: zip, tar, tar.gz, tar.bz2", err)
+}
+
+// mustContinue fails at the end of its reader. A tar file ends with two blocks of zeros, but tar.Reader also accepts
+// one that is cut between two entries.
+type mustContinue struct{ r io.Reader }
+
+func (m mustContinue) Read(b []byte) (int, error) {
+	n, err := m.r.Read(b)
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// onlyZeros is a writer that refuses other bytes.
+type onlyZeros struct{}
+
+func (onlyZeros) Write(b []byte) (int, error) {
+	if len(bytes.TrimLeft(b, "\x00")) > 0 {
+		return 0, unknownFormat(tar.ErrHeader)
+	}
+	return len(b), nil
+}
+
+// readRest reads what follows the end of a tar file, because the checksum of a compressed file is there.
+func readRest(w io.Writer, r io.Reader) error {
+	if _, err := io.Copy(w, r); !isPadding(err) {
+		return err
+	}
+	return nil
+}
+
+// isPadding reports whether an error means that other bytes follow a complete compressed stream. Programs add zeros
+// when they write to a pipe. Very few zeros would cause the error of a cut file, so unpack always adds some.
+func isPadding(err error) bool {
+	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, bzip2.StructuralError("bad magic value in continuation file"))
 }
 
 var errIrregular = errors.New("only regular files and folders are allowed, no links, devices or pipes")

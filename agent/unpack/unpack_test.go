@@ -30,8 +30,12 @@ func check(t testing.TB, err error) {
 
 func file(name string) tar.Header { return tar.Header{Name: name, Size: 3, Mode: 0o4777} }
 
-// tarOf makes a tar file without the blocks at its end. Each file has at most three bytes, whatever its header says.
 func tarOf(t testing.TB, headers ...tar.Header) []byte {
+	return append(entriesOf(t, headers...), make([]byte, 1024)...)
+}
+
+// entriesOf makes a tar file without the blocks at its end. Each file has at most three bytes, whatever its header says.
+func entriesOf(t testing.TB, headers ...tar.Header) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, h := range headers {
@@ -110,6 +114,23 @@ func TestFormats(t *testing.T) {
 	}
 }
 
+// TestPadding: tar fills its last block with zeros when it writes to a pipe, also after compression.
+func TestPadding(t *testing.T) {
+	for name, data := range validFiles(t) {
+		for _, zeros := range []int{1, 9, 10000} {
+			if list, err := run(t.Context(), t, append(data, make([]byte, zeros)...), 3); list != "a/b=xxx" || err != nil {
+				t.Errorf("%s with %d zeros: %q, %v", name, zeros, list, err)
+			}
+		}
+		if _, err := run(t.Context(), t, data[:len(data)-6], 3); !errors.Is(err, ErrInvalid) {
+			t.Errorf("%s without its end: %v", name, err)
+		}
+	}
+	if list, err := run(t.Context(), t, gzipOf(t, make([]byte, 10240)), 3); list != "" || err != nil {
+		t.Errorf("an empty tar file: %q, %v", list, err)
+	}
+}
+
 // TestNameLikeHeader: a plain tar file begins with the name of its first file.
 func TestNameLikeHeader(t *testing.T) {
 	if list, err := run(t.Context(), t, tarOf(t, file("BZh9.fits")), 3); list != "BZh9.fits=xxx" || err != nil {
@@ -134,10 +155,12 @@ func TestRefusals(t *testing.T) {
 		},
 		"used twice":        {tarOf(t, file("a"), file("./a")), tarOf(t, file("a"), file("a/b")), zipOf(t, "", 0)},
 		"100 times":         {gzipOf(t, tarOf(t, file("a"), tar.Header{Name: "b", Size: smallSize}))},
-		"files and folders": {bytes.Repeat(tarOf(t, tar.Header{Name: "a/"}), 6), zipOf(t, "a/b/c/d/e/f", 0)},
-		"unknown format":    {nil, []byte("text"), gzipOf(t, []byte("text"))},
+		"files and folders": {bytes.Repeat(entriesOf(t, tar.Header{Name: "a/"}), 6), zipOf(t, "a/b/c/d/e/f", 0)},
+		"unknown format":    {nil, []byte("text"), gzipOf(t, []byte("text")), append(make([]byte, 32768), "CD001"...)},
 		"checksum":          {badSum, bytes.Replace(zipOf(t, "a", 0), []byte("xxx"), []byte("xyx"), 1)},
-		"unexpected EOF":    {tarOf(t, tar.Header{Name: "a", Size: 1000})},
+		"unexpected EOF": {
+			entriesOf(t, tar.Header{Name: "a", Size: 1000}), entriesOf(t, file("a")), entriesOf(t, file("a"))[:600],
+		},
 	} {
 		for i, data := range files {
 			if _, err := run(t.Context(), t, data, 1<<40); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), words) {
