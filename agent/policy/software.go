@@ -56,7 +56,7 @@ func (p *Policy) Images() siteapi.Images {
 	for name, s := range p.Software {
 		if s.Container != "" {
 			images[name], hasContainer = s.Image, true
-		} else if s.NeedsSetup() || len(s.Path) > 0 {
+		} else if s.NeedsSetup() || len(s.Path) > 0 || s.Version != "" { // the version is not that in an image
 			images[name] = ""
 		}
 	}

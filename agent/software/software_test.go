@@ -98,13 +98,15 @@ func TestChoose(t *testing.T) {
 	box := policy.Software{Container: policy.Podman, Image: "sha256:1"}
 	p := &policy.Policy{Software: map[string]policy.Software{
 		"box": box, "same": box, "other": {Container: policy.Podman, Image: "sha256:2"}, "host": {Modules: []string{"m"}},
+		"declared": {Version: "5.2"},
 	}}
 	for want, needed := range map[string][]definition.Software{
-		"<nil>":                 {{Name: "box", Image: "a@sha256:1"}, {Name: "same", Image: "a:latest"}, {Name: "unnamed"}},
-		"needs box and other":   {{Name: "box"}, {Name: "other"}},
-		"needs box and host":    {{Name: "host"}, {Name: "box"}},
-		"host in a container":   {{Name: "host", Image: "a"}},
-		"the site has sha256:1": {{Name: "box", Image: "a@sha256:2"}},
+		"<nil>":                  {{Name: "box", Image: "a@sha256:1"}, {Name: "same", Image: "a:latest"}, {Name: "unnamed"}},
+		"needs box and other":    {{Name: "box"}, {Name: "other"}},
+		"needs box and host":     {{Name: "host"}, {Name: "box"}},
+		"needs box and declared": {{Name: "box"}, {Name: "declared"}},
+		"host in a container":    {{Name: "host", Image: "a"}},
+		"the site has sha256:1":  {{Name: "box", Image: "a@sha256:2"}},
 	} {
 		if _, err := Choose(p, needed); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
