@@ -40,7 +40,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 		a.Site, a.Refusal = sites[i].Name, refusal
 		if refusal == nil {
 			a.Free, a.Total, a.Failed = poll.Free, poll.Total, needs.FailedAt(a.Site)
-			a.HasData = needs.HasDataAt(&sites[i])
+			a.HasData = needs.DataAt(&sites[i]) > 0
 			a.HasRoom = needs.Capacity().Fits(poll.Free, poll.Total)
 		}
 	}

@@ -3,10 +3,12 @@ package scheduler
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/config"
@@ -62,6 +64,8 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	}
 	refusals, possible := s.refusals(needs)
 	switch {
+	case possible && needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData:
+		return cmp.Or(s.explainDataWait(needs), WaitsForSlot)
 	case possible:
 		return WaitsForSlot
 	case len(refusals) == 0:
@@ -73,6 +77,24 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		more = fmt.Sprintf("; and %d more sites", len(refusals)-maxExplained)
 	}
 	return "no online site can run it: " + strings.Join(refusals[:min(maxExplained, len(refusals))], "; ") + more
+}
+
+// explainDataWait returns for which site with its data a new job waits. It is empty if no site has less of the data.
+func (s *Scheduler) explainDataWait(needs *shape.Needs) string {
+	best, most, least := "", 0, math.MaxInt
+	for _, site := range s.onlineSites() {
+		n := needs.DataAt(&site)
+		if needs.FailedAt(site.Name) || needs.Refusal(&site) != nil {
+			continue
+		}
+		if least = min(least, n); n > most {
+			best, most = site.Name, n
+		}
+	}
+	if most <= least {
+		return ""
+	}
+	return fmt.Sprintf("waiting up to %.0f s for the site %s, which has its data", queue.PreferData.Seconds(), best)
 }
 
 // needsAndProblem returns what a job needs, and why no job of its code can start.

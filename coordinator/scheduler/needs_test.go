@@ -20,6 +20,7 @@ var needy = map[string]string{
 	"scratch":   `resources = { scratch = "4 TiB" }`,
 	"container": `software = [{ name = "stars", image = "registry.example/stars:1" }]`,
 	"mpi":       ``,
+	"reads":     `input = [{ name = "file" }]`,
 	"two":       `software = [{ name = "tool" }, { name = "sky" }, { name = "other" }]`,
 	"unpack":    `input = [{ name = "set", unpack = true, required = false }]`,
 }
@@ -99,4 +100,22 @@ func TestSoftwareInOnePlace(t *testing.T) {
 	if got := w.SendPoll(w.Site, r); len(got.Leases) != 1 {
 		t.Fatalf("%+v", got)
 	}
+}
+
+func TestReasonNamesSiteWithData(t *testing.T) {
+	w := coordtest.NewWorld(t, func(c *coordinator.Config) {
+		c.OfflineAfter = time.Hour
+		c.Definitions = append(c.Definitions, definitions.Folder{Name: "needy", FS: needyDefinitions()})
+	})
+	busy := w.Site.PollRequest(0, 0)
+	busy.Total.Slots, busy.Data = 1, []string{"https://archive.example/"}
+	w.SendPoll(w.Site, busy)
+	job := w.Run("reads", "file", "https://archive.example/m31")
+	w.WantReason(job, "waiting for a free slot")
+
+	other := w.AddSite("meudon")
+	free := other.PollRequest(1, 0)
+	free.URLs = []string{"https://archive.example/"}
+	w.SendPoll(other, free)
+	w.WantReason(job, "waiting up to 60 s for the site paris, which has its data")
 }

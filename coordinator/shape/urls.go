@@ -47,13 +47,16 @@ func (s *Shape) DataAt(site *Site) (n int) {
 	return n
 }
 
-// HasDataAt reports whether a site has an input of the job in a data folder.
-func (n *Needs) HasDataAt(site *Site) bool {
-	if len(n.urls) == 0 || len(site.Poll.Data) == 0 {
-		return false
+// DataAt is Shape.DataAt for one job.
+func (n *Needs) DataAt(site *Site) int {
+	if !n.HasURLs() || len(site.Poll.Data) == 0 {
+		return 0
 	}
 	var rules Rules
 	rules.Add(&siteapi.PollRequest{Data: site.Poll.Data})
 	s := rules.Shape(n)
-	return s.DataAt(site) > 0
+	return s.DataAt(site)
 }
+
+// HasURLs reports whether the job has inputs by URL.
+func (n *Needs) HasURLs() bool { return len(n.urls) > 0 }
