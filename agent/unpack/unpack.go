@@ -10,6 +10,7 @@ import (
 	"compress/bzip2"
 	"compress/gzip"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -38,6 +39,8 @@ const (
 	maxDepth  = 32   // parts of a path
 	// maxZipIndex limits the list of entries of a zip file in bytes, because all of it is kept in memory.
 	maxZipIndex = 32 << 20
+	// smallZipIndex is the size of that list up to which several zip files are unpacked at the same time.
+	smallZipIndex = 1 << 20
 	// maxTarHeaders limits the bytes of a tar file that are not content.
 	maxTarHeaders  = 400 << 20
 	gzipHeaderSize = 10 // bytes
@@ -47,6 +50,9 @@ const (
 var maxEntries = 100_000
 
 var errTooMany = fmt.Errorf("the inputs have more than %d files and folders", maxEntries)
+
+// largeZip has a value while a zip file with a long list of entries is unpacked, for any job.
+var largeZip = make(chan struct{}, 1)
 
 // Budget limits all inputs of one job together.
 type Budget struct {
@@ -63,7 +69,7 @@ func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) e
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	u := &unpacker{
-		dst: dst, isFolder: map[string]bool{".": true}, budget: b,
+		dst: dst, isFolder: map[pathKey]bool{keyOf("."): true}, budget: b,
 		left: b.MaxBytes - b.bytes, tooLarge: fmt.Errorf("%w: the limit is %d bytes", ErrTooLarge, b.MaxBytes),
 	}
 	if most := max(smallSize-b.overRatio, maxRatio*src.Size()); most < u.left {
@@ -101,12 +107,17 @@ func (s *source) ReadAt(b []byte, offset int64) (int, error) {
 	return s.r.ReadAt(b, offset)
 }
 
+// pathKey identifies a path with less memory than a long path needs.
+type pathKey [sha256.Size]byte
+
+func keyOf(name string) pathKey { return sha256.Sum256([]byte(name)) }
+
 type unpacker struct {
 	dst      *os.Root
 	budget   *Budget
-	isFolder map[string]bool // for each path that was created
-	left     int64           // bytes that may still be written
-	tooLarge error           // when there are more
+	isFolder map[pathKey]bool // for each path that was created
+	left     int64            // bytes that may still be written
+	tooLarge error            // when there are more
 }
 
 func (u *unpacker) unpack(src *source) error {
@@ -131,8 +142,16 @@ func (u *unpacker) unpack(src *source) error {
 }
 
 func (u *unpacker) unpackZip(src *source) error {
-	src.left = maxZipIndex
-	all, err := zip.NewReader(src, src.r.Size())
+	all, err := readZipIndex(src, smallZipIndex)
+	if src.left < 0 {
+		select {
+		case largeZip <- struct{}{}:
+			defer func() { <-largeZip }()
+		case <-src.ctx.Done():
+			return src.ctx.Err()
+		}
+		all, err = readZipIndex(src, maxZipIndex)
+	}
 	if err != nil {
 		return err
 	}
@@ -147,6 +166,11 @@ func (u *unpacker) unpackZip(src *source) error {
 		}
 	}
 	return nil
+}
+
+func readZipIndex(src *source, limit int64) (*zip.Reader, error) {
+	src.left = limit
+	return zip.NewReader(src, src.r.Size())
 }
 
 func (u *unpacker) addZipEntry(f *zip.File) error {
@@ -265,7 +289,7 @@ func (u *unpacker) add(name string, info fs.FileInfo, content io.Reader) error {
 }
 
 func (u *unpacker) addFolder(name string) error {
-	if u.isFolder[name] {
+	if u.isFolder[keyOf(name)] {
 		return nil
 	}
 	if err := u.reserve(name, true); err != nil {
@@ -276,13 +300,13 @@ func (u *unpacker) addFolder(name string) error {
 
 // reserve counts a new path, and creates the folders above it.
 func (u *unpacker) reserve(name string, isFolder bool) error {
-	if _, exists := u.isFolder[name]; exists {
+	if _, exists := u.isFolder[keyOf(name)]; exists {
 		return errors.New("the name is used twice")
 	}
 	if u.budget.entries++; u.budget.entries > maxEntries {
 		return errTooMany
 	}
-	u.isFolder[strings.Clone(name)] = isFolder // name can be part of a large header
+	u.isFolder[keyOf(name)] = isFolder
 	return u.addFolder(path.Dir(name))
 }
 

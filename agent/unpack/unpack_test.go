@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -181,6 +182,56 @@ func TestInputsShareTheLimits(t *testing.T) {
 				t.Errorf("got %v, want %v", err, want)
 			}
 		}
+	}
+}
+
+// watchedFile calls a function before each read.
+type watchedFile struct {
+	*bytes.Reader
+	before func()
+}
+
+func (f watchedFile) ReadAt(b []byte, offset int64) (int, error) {
+	f.before()
+	return f.Reader.ReadAt(b, offset)
+}
+
+// TestMemoryOfLongNames: the names in a tar file are not kept, and a zip file with many of them is unpacked alone.
+func TestMemoryOfLongNames(t *testing.T) {
+	const files, length = 2000, 1000
+	var zipped bytes.Buffer
+	var headers []tar.Header
+	w := zip.NewWriter(&zipped)
+	for i := range files {
+		name := strings.Repeat(strings.Repeat("a", length/4-1)+"/", 4) + fmt.Sprint(i)
+		headers = append(headers, tar.Header{Name: name})
+		_, err := w.CreateHeader(&zip.FileHeader{Name: name})
+		check(t, err)
+	}
+	check(t, w.Close())
+	watch := func(data []byte, before func()) {
+		root, err := os.OpenRoot(t.TempDir())
+		check(t, err)
+		defer root.Close()
+		src := io.NewSectionReader(watchedFile{bytes.NewReader(data), before}, 0, int64(len(data)))
+		check(t, Into(t.Context(), root, src, &Budget{MaxBytes: 1}))
+	}
+
+	var used []int64
+	watch(tarOf(t, headers...), func() {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		used = append(used, int64(m.HeapAlloc))
+	})
+	if growth := used[len(used)-1] - used[0]; growth > files*length/2 {
+		t.Errorf("the names need %d bytes", growth)
+	}
+
+	isAlone := false
+	watch(zipped.Bytes(), func() { isAlone = len(largeZip) == 1 })
+	if !isAlone || len(largeZip) != 0 {
+		t.Errorf("alone: %v; %d large files afterwards", isAlone, len(largeZip))
 	}
 }
 
