@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -12,14 +13,15 @@ import (
 	"consort/shared/definition"
 )
 
-// checkSoftware runs a trial job for each software that needs more than variables.
+// checkSoftware runs a trial job for each software that needs more than variables. It also does so if this
+// machine lacks a folder of its path, because the compute nodes may have it.
 func checkSoftware(ctx context.Context, cfg Config, site agent.Config) (all []Result) {
 	p, err := policy.Load(site.Policy)
 	if err != nil {
 		return nil // checkPolicy reports it
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
-		if !p.Software[name].NeedsSetup() {
+		if s := p.Software[name]; !s.NeedsSetup() && !slices.ContainsFunc(s.Path, isNoFolder) {
 			continue
 		}
 		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
@@ -32,6 +34,14 @@ func checkSoftware(ctx context.Context, cfg Config, site agent.Config) (all []Re
 	}
 	return all
 }
+
+func isNoFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || !info.IsDir()
+}
+
+// pathScript fails if one of its arguments is no folder.
+const pathScript = `for dir do [ -d "$dir" ] || { echo "the folder $dir of path is missing" >&2; exit 1; }; done`
 
 func trySoftware(ctx context.Context, system Batch, p *policy.Policy, name string) error {
 	setup, err := software.Choose(p, []definition.Software{{Name: name}})
@@ -51,6 +61,7 @@ func trySoftware(ctx context.Context, system Batch, p *policy.Policy, name strin
 	if err != nil {
 		return err
 	}
-	_, err = system.RunTrial(ctx, slices.Concat([]string{"env"}, job.Env, launch.Command(nil, []string{"/bin/sh", "-c", ":"})))
+	check := append([]string{"/bin/sh", "-c", pathScript, "consort"}, p.Software[name].Path...)
+	_, err = system.RunTrial(ctx, slices.Concat([]string{"env"}, job.Env, launch.Command(nil, check)))
 	return err
 }

@@ -72,6 +72,11 @@ func TestSoftware(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	t.Run("missing path", func(t *testing.T) {
+		u := w.userIn(t)
+		u.provideSky(policy.Software{Path: []string{dir + "/bin", dir + "/none"}})
+		u.wantParts(u.doctorOfSky().Problem, "the folder "+dir+"/none of path is missing")
+	})
 	t.Run("modules", func(t *testing.T) { w.userIn(t).checkModules(dir) })
 	t.Run("conda", func(t *testing.T) { w.userIn(t).checkConda(dir) })
 	t.Run("container", func(t *testing.T) { w.userIn(t).checkContainer(dir) })
