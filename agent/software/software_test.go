@@ -135,7 +135,8 @@ func TestKeptVariables(t *testing.T) {
 	write(t, prefix+"/conda-meta/state", `{"env_vars": {"A": "state"}}`)
 	write(t, prefix+"/etc/conda/activate.d/p.sh", "export CONSORT_JOB=script SITE=script; unset B")
 	argv := Setup{conda: []string{prefix}}.activate([]string{"A", "B"})
-	cmd := exec.CommandContext(t.Context(), argv[0], append(argv[1:], "/bin/sh", "-c", `echo "$A,$B,$CONSORT_JOB,$SITE"`)...)
+	argv = append(argv, "/bin/sh", "-c", `echo "$A,$B,$CONSORT_JOB,$SITE"`)
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Env = []string{"A=$(a) *", "B=b", "CONSORT_JOB=j", "SITE=site"}
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "$(a) *,b,j,script\n" {
 		t.Errorf("%q, %v", out, err)

@@ -35,7 +35,7 @@ func tarOf(t testing.TB, headers ...tar.Header) []byte {
 	return append(entriesOf(t, headers...), make([]byte, 1024)...)
 }
 
-// entriesOf makes a tar file without the blocks at its end. Each file has at most three bytes, whatever its header says.
+// entriesOf makes a tar file without the blocks at its end. A file has at most 3 bytes, whatever its header says.
 func entriesOf(t testing.TB, headers ...tar.Header) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
