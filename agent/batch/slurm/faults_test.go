@@ -12,6 +12,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
+	"consort/agent/batch/sitetest"
 	"consort/agent/batch/slurm"
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/shared/siteapi"
@@ -161,6 +162,23 @@ func TestFaults(t *testing.T) {
 			}
 		}
 		t.Error("the queue did not become full")
+	})
+}
+
+// TestHiddenPartition runs as an ordinary account, because Slurm hides nothing from root.
+func TestHiddenPartition(t *testing.T) {
+	t.Parallel()
+	system := sitetest.Slurm
+	system.NeedsRoot = true
+	o := sitetest.Options{Settings: []string{"NODES=1", "ACCT=0"}}
+	sitetest.AsAccount(t, system, o, func(t *testing.T, site *sitetest.Site) {
+		s := slurm.New(slurm.Config{})
+		spec := batchtest.NewSpec(t, t.TempDir(), "exit 0")
+		spec.WallTime, spec.Placement = time.Minute, batch.Placement{Partition: "low", Options: []string{"--begin=now+1hour"}}
+		site.Run("scontrol", "update", "PartitionName=low", "Hidden=YES")
+		if r := submitOne(t, s, spec); r.Err != nil || !isQueued(t, s, spec.Name) {
+			t.Errorf("the job is not listed: %+v", r)
+		}
 	})
 }
 

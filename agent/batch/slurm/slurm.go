@@ -64,9 +64,10 @@ func (s *System) partitions(ctx context.Context) ([]partition, error) {
 	return parsePartitions(out)
 }
 
-// Queue returns the jobs of the agent's account. Slurm lists a job for some minutes after its end, by default five.
+// Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
+// after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.runner.Query(ctx, "squeue", "--me", "--array", "--noheader", "--states=all",
+	out, err := s.runner.Query(ctx, "squeue", "--me", "--all", "--array", "--noheader", "--states=all",
 		"--format="+queueFormat)
 	if err != nil {
 		return nil, err
