@@ -23,6 +23,7 @@ type evidence struct {
 	exit      *Exit    // file of the wrapper; nil: it is not there
 	status    Status   // in the queue's last answer; without a State, the job was missing there
 	record    Record   // in the accounting
+	unended   bool     // the accounting has the job, but no end. After a crash, that can stay so for ever
 	cancelled bool     // the agent has requested the end of the job
 	requeued  bool     // the job waits in the queue again, although its wrapper had started before
 	removed   bool     // it waited in an array, and then the queue listed only other members
@@ -79,7 +80,7 @@ func decide(e evidence) Verdict {
 	case e.removed && neverStarted:
 		return e.ended(Cancelled, "")
 	case e.goneFor >= e.maxMissing:
-		return e.ended(Unknown, "the batch system does not list the job any more")
+		return e.ended(Unknown, e.missingReason())
 	case neverStarted:
 		v := e.alive()
 		v.Forgotten = e.unsaved && !e.cancelled && e.goneFor >= fileDelay
@@ -89,6 +90,15 @@ func decide(e evidence) Verdict {
 	v := e.alive()
 	v.State = Ending
 	return v
+}
+
+// missingReason explains the end of a job that only disappeared.
+func (e evidence) missingReason() string {
+	const reason = "the batch system does not list the job any more"
+	if e.unended {
+		return reason + ", but its accounting has no end of it"
+	}
+	return reason
 }
 
 // noteRemoval is called with each answer of the queue, before status is replaced. If a person cancels a waiting member

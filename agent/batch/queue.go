@@ -298,20 +298,26 @@ func (t *Tracker) queryAccounting(ctx context.Context) bool {
 	t.accountingFailed = time.Time{}
 
 	for ref, r := range records {
-		j := t.jobs[ref.Name]
-		if j == nil || !r.Ended {
-			continue
-		}
-		j.evidence.record = r
-		j.ref.ID = cmp.Or(j.ref.ID, r.ID)
-		if end := &j.verdict.Record; end.Ended {
-			end.MaxRSSBytes, end.CPUSeconds = r.MaxRSSBytes, max(end.CPUSeconds, r.CPUSeconds)
-			j.hasRecord = true
+		if j := t.jobs[ref.Name]; j != nil {
+			j.noteRecord(r)
 		}
 	}
 	close(t.answered)
 	t.answered = make(chan struct{})
 	return true
+}
+
+// noteRecord stores what the accounting has about the job. The caller holds mu.
+func (j *Job) noteRecord(r Record) {
+	j.ref.ID, j.evidence.unended = cmp.Or(j.ref.ID, r.ID), !r.Ended
+	if !r.Ended {
+		return
+	}
+	j.evidence.record = r
+	if end := &j.verdict.Record; end.Ended {
+		end.MaxRSSBytes, end.CPUSeconds = r.MaxRSSBytes, max(end.CPUSeconds, r.CPUSeconds)
+		j.hasRecord = true
+	}
 }
 
 // sendCancels cancels all jobs that are to be ended, by one command. It reports whether there were any. It leaves out a

@@ -478,6 +478,21 @@ func TestEndsWithoutAccounting(t *testing.T) {
 	})
 }
 
+// TestAliveInAccounting: after a crash, the accounting can list a job as running for ever. The job ends nevertheless,
+// and its end says that the two disagree.
+func TestAliveInAccounting(t *testing.T) {
+	s := &slowSystem{history: map[string]Record{"consort-j1": {ID: "1", Start: time.Now()}}}
+	simulate(t, s, func(w *tracked) {
+		j := w.follow()
+		w.submit(j)
+		w.start(j, "1")
+		s.forget()
+		if r := w.awaitEnd(j, Unknown, 11*time.Minute); !strings.Contains(r.Reason, "its accounting has no end") {
+			w.Errorf("%+v", r)
+		}
+	})
+}
+
 // TestLongOutage: the queue does not answer for hours. No job ends for this reason.
 func TestLongOutage(t *testing.T) {
 	s := &slowSystem{}
