@@ -38,6 +38,7 @@ type Job struct {
 	filesRead   time.Time // when the last look for the files began
 	codeEnded   bool      // the wrapper is saving the outputs
 
+	live       []Ref     // batch jobs of the attempt that have not ended, and whose ids are certain; see doubtIDs
 	duplicates []Ref     // further live batch jobs of the attempt
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff

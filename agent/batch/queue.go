@@ -143,6 +143,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 	begun := time.Now()
 	list, err := t.system.Queue(ctx)
 	if err != nil {
+		t.doubtIDs(func(*Job) bool { return true })
 		return err
 	}
 	byName := t.byJob(list)
@@ -209,8 +210,11 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		e.unsaved = e.unsaved && begun.Sub(j.acceptedAt) < stateDelay
 	}
 
-	j.duplicates = nil
+	j.live, j.duplicates = nil, nil
 	for i, s := range listed {
+		if s.State != Ended {
+			j.live = append(j.live, s.Ref)
+		}
 		if i != real && e.started != nil && s.State != Ended && s.State != Ending {
 			j.duplicates = append(j.duplicates, s.Ref)
 		}
@@ -320,8 +324,23 @@ func (j *Job) noteRecord(r Record) {
 	}
 }
 
-// sendCancels cancels all jobs that are to be ended, by one command. It reports whether there were any. It leaves out a
-// job that the queue does not list: a batch system that was installed again may have given its id to another job.
+// doubtIDs prevents the cancel of some jobs until the queue lists them again. A batch system that has lost a job, in a
+// crash or by a new installation, gives its id to another job. condition is called with mu held.
+func (t *Tracker) doubtIDs(condition func(*Job) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, j := range t.jobs {
+		if condition(j) {
+			j.live, j.duplicates = nil, nil
+		}
+	}
+}
+
+// isNew reports whether the batch system may not have saved the job yet when the queue last answered. The caller holds
+// mu.
+func (j *Job) isNew() bool { return j.tracker.lastQuery.Before(j.acceptedAt.Add(stateDelay)) }
+
+// sendCancels cancels all jobs that are to be ended, by one command. It reports whether there were any.
 func (t *Tracker) sendCancels(ctx context.Context) bool {
 	var refs []Ref
 	t.mu.Lock()
@@ -329,8 +348,8 @@ func (t *Tracker) sendCancels(ctx context.Context) bool {
 		refs = append(refs, j.duplicates...)
 		j.duplicates = nil // the next answer of the queue has them again if they still exist
 		e := &j.evidence
-		wanted := (e.cancelled || e.requeued || e.neverRuns != "") && !j.verdict.Record.Ended && j.ref.ID != "" &&
-			j.goneSince.IsZero()
+		wanted := (e.cancelled || e.requeued || e.neverRuns != "") && !j.verdict.Record.Ended &&
+			slices.ContainsFunc(j.live, func(r Ref) bool { return r.ID == j.ref.ID })
 		if wanted && !time.Now().Before(j.cancelAt) {
 			refs = append(refs, j.ref)
 			j.cancelAt = time.Now().Add(j.cancelWait.Next())

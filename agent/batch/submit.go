@@ -158,6 +158,7 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 	} else {
 		results = t.submitEach(ctx, specs)
 	}
+	t.doubtIDs((*Job).isNew) // after a crash that no query has noticed, this submit may have got their ids
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -227,6 +228,7 @@ func (t *Tracker) deliver(s *submission, r Result) {
 	j.ambiguous = j.ambiguous || r.Err != nil && isFinal
 	if r.Err == nil {
 		j.ref.ID, j.acceptedAt, j.evidence.unsaved = r.ID, time.Now(), true
+		j.live = []Ref{j.ref}
 	}
 	if isFinal {
 		t.submits = slices.DeleteFunc(t.submits, func(other *submission) bool { return other == s })

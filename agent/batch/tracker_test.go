@@ -146,6 +146,12 @@ func (s *slowSystem) forget() {
 	s.jobs = nil
 }
 
+func (s *slowSystem) setDown(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.down = err
+}
+
 // tracked is a Tracker in simulated time.
 type tracked struct {
 	*testing.T
@@ -259,9 +265,7 @@ func TestFilesAreFaster(t *testing.T) {
 		j := w.follow()
 		w.submit(j)
 		w.await("queued", time.Minute, func() bool { return j.Verdict().Reason == "Resources" })
-		s.mu.Lock()
-		s.down = errors.New("no answer")
-		s.mu.Unlock()
+		s.setDown(ErrUnavailable)
 		w.start(j, "1")
 		w.await("running", time.Second, func() bool { return j.Verdict().State == Running })
 		w.exit(j, "1", 3, "-")
@@ -501,9 +505,7 @@ func TestLongOutage(t *testing.T) {
 		w.submit(j)
 		w.start(j, "1")
 		w.await("running", time.Minute, func() bool { return j.Verdict().State == Running })
-		s.mu.Lock()
-		s.down = errors.New("no answer")
-		s.mu.Unlock()
+		s.setDown(ErrUnavailable)
 		time.Sleep(2 * time.Hour)
 		if v := j.Verdict(); v.State != Running {
 			t.Errorf("after two hours: %+v", v)
@@ -640,6 +642,54 @@ func TestReusedID(t *testing.T) {
 		w.awaitEnd(j, Cancelled, time.Minute)
 		if s.count("cancel") > 0 {
 			t.Error("another job was cancelled")
+		}
+	})
+}
+
+// TestReusedIDAfterCrash: the batch system forgets a job, and gives its id to the next one. The user aborts the first
+// job before the queue has answered again.
+func TestReusedIDAfterCrash(t *testing.T) {
+	for name, c := range map[string]struct {
+		age  time.Duration
+		down error
+	}{
+		"between two queries": {time.Second, nil},
+		"a query fails":       {65 * time.Second, ErrUnavailable},
+	} {
+		s := &slowSystem{}
+		simulate(t, s, func(w *tracked) {
+			first, second := w.follow(), w.follow()
+			w.submit(first)
+			time.Sleep(c.age)
+			s.forget()
+			s.setDown(c.down)
+			if c.down != nil {
+				time.Sleep(11 * time.Second)
+			}
+			w.submit(second)
+			first.Cancel()
+			time.Sleep(time.Second)
+			s.setDown(nil)
+			w.awaitEnd(first, Cancelled, time.Minute)
+			if v := second.Verdict(); v.State != Queued || v.ID != "1" {
+				w.Errorf("%s: the second job: %+v", name, v)
+			}
+		})
+	}
+}
+
+// TestCancelIsFast: a cancel does not wait for the next query, for a new job and for an old one among new ones.
+func TestCancelIsFast(t *testing.T) {
+	s := &slowSystem{}
+	simulate(t, s, func(w *tracked) {
+		old, recent := w.follow(), w.follow()
+		w.submit(old)
+		time.Sleep(time.Minute + time.Second)
+		w.submit(recent)
+		for i, j := range []*Job{old, recent} {
+			time.Sleep(2 * cancelGap)
+			j.Cancel()
+			w.await("the cancel", cancelGap, func() bool { return s.count("cancel") > i })
 		}
 	})
 }
