@@ -21,6 +21,13 @@ func (a *Attempt) batchJob() *batch.Job {
 	return a.job
 }
 
+// renewBatchJob replaces the followed job before another submit.
+func (a *Attempt) renewBatchJob() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.job = a.job.Renew(a.batchSpec())
+}
+
 // leaveBatchJob ends the following of the job.
 func (a *Attempt) leaveBatchJob() {
 	a.mu.Lock()

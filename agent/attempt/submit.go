@@ -71,7 +71,7 @@ func (a *Attempt) submitAgain() error {
 		return err
 	}
 	a.logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
-	a.leaveBatchJob()
+	a.renewBatchJob()
 	a.setBatchID("")
 	a.submittedAgain = true
 	return nil
@@ -94,7 +94,7 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
 		return false, err
 	}
-	a.leaveBatchJob() // the policy may have changed, and with it what to request
+	a.renewBatchJob() // the policy may have changed, and with it what to request
 	a.recovered = false
 	return false, nil
 }

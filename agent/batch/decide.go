@@ -162,9 +162,11 @@ func (e evidence) alive() Verdict {
 // isExpected reports whether a job is gone because the agent wanted that. If the batch system has never listed it, a
 // second answer or the accounting must confirm that.
 func (e evidence) isExpected() bool {
-	return (e.cancelled || e.requeued || e.neverRuns != "") &&
-		(e.status.State == Ended || e.record.Ended || e.goneFor >= e.queryGap)
+	return e.mustEnd() && (e.status.State == Ended || e.record.Ended || e.goneFor >= e.queryGap)
 }
+
+// mustEnd reports whether the agent wants the end of the job.
+func (e evidence) mustEnd() bool { return e.cancelled || e.requeued || e.neverRuns != "" }
 
 // ownCause returns why the agent ended the job.
 func (e evidence) ownCause() Cause {

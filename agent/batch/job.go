@@ -39,7 +39,7 @@ type Job struct {
 	codeEnded   bool      // the wrapper is saving the outputs
 
 	live       []Ref     // batch jobs of the attempt that have not ended, and whose ids are certain; see doubtIDs
-	duplicates []Ref     // further live batch jobs of the attempt
+	surplus    []Ref     // those of them that have no work to do, by the queue's last answer
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
@@ -50,6 +50,18 @@ type Job struct {
 // Follow follows the job of a Spec, and calls onChange after each change of its Verdict. ref has the batch system's id
 // of the job, if it is known. The caller must call Close when it does not need the job any more.
 func (t *Tracker) Follow(spec Spec, ref Ref, onChange func()) *Job {
+	return t.add(t.newJob(spec, ref, onChange))
+}
+
+// Renew returns a Job that replaces j, for another submit of the same attempt. spec must have the same name. A batch job
+// of an earlier submit may still appear. It then counts as one of the new Job.
+func (j *Job) Renew(spec Spec) *Job {
+	next := j.tracker.newJob(spec, Ref{Submitted: j.Ref().Submitted}, j.onChange)
+	next.ambiguous = true
+	return j.tracker.add(next)
+}
+
+func (t *Tracker) newJob(spec Spec, ref Ref, onChange func()) *Job {
 	j := &Job{
 		tracker: t, spec: spec, onChange: onChange, since: time.Now(),
 		cancelWait: retry.Backoff{First: 20 * time.Second, Max: 5 * time.Minute},
@@ -61,9 +73,12 @@ func (t *Tracker) Follow(spec Spec, ref Ref, onChange func()) *Job {
 	if t.direct { // what it does not list has ended
 		j.evidence.queryGap, j.evidence.fileDelay, j.evidence.maxMissing = 0, 0, 0
 	}
+	return j
+}
 
+func (t *Tracker) add(j *Job) *Job {
 	t.mu.Lock()
-	t.jobs[spec.Name] = j
+	t.jobs[j.spec.Name] = j
 	t.mu.Unlock()
 	wake(t.queryWanted)
 	return j

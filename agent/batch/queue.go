@@ -131,7 +131,7 @@ func (t *Tracker) hasWork() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, j := range t.jobs {
-		if j.submitted && (!j.verdict.Record.Ended || j.closed) {
+		if j.submitted && (!j.verdict.Record.Ended || j.ambiguous) {
 			return true
 		}
 	}
@@ -163,7 +163,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		if j.evidence.status.State == "" {
 			unlisted = append(unlisted, j)
 		}
-		if j.closed && len(j.duplicates) == 0 {
+		if j.closed && len(j.surplus) == 0 {
 			delete(t.jobs, name)
 		}
 	}
@@ -210,30 +210,39 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		e.unsaved = e.unsaved && begun.Sub(j.acceptedAt) < stateDelay
 	}
 
-	j.live, j.duplicates = nil, nil
-	for i, s := range listed {
-		if s.State != Ended {
-			j.live = append(j.live, s.Ref)
-		}
-		if i != real && e.started != nil && s.State != Ended && s.State != Ending {
-			j.duplicates = append(j.duplicates, s.Ref)
-		}
-	}
-
-	waits := e.status.State.waits()
-	if j.verdict.Record.Ended { // the batch system started it again, although its code has ended
-		if real >= 0 && waits {
-			j.duplicates = append(j.duplicates, e.status.Ref)
-		}
+	j.noteLive(listed, real)
+	if j.verdict.Record.Ended {
 		return
 	}
-	e.requeued = e.requeued || waits && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
+	e.requeued = e.requeued || e.status.State.waits() && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
 
 	e.suspended = e.suspended || e.status.State == Suspended
 	note(&j.goneSince, e.status.State == Ended || e.status.State == "")
 	note(&j.stuckSince, e.status.State == Stuck)
 	if between(j.stuckSince, begun) >= j.tracker.cfg.StuckTime {
 		e.neverRuns = cmp.Or(e.status.Reason, "no reason was given")
+	}
+}
+
+// noteLive notes the batch jobs that have not ended, and which of them have no work to do. real is the index of the one
+// that counts for the attempt. The caller holds mu.
+func (j *Job) noteLive(listed []Status, real int) {
+	e := &j.evidence
+	isOver := j.verdict.Record.Ended || j.closed
+	j.live, j.surplus, j.ambiguous = nil, nil, j.ambiguous || len(listed) > 1
+	for i, s := range listed {
+		if s.State == Ended {
+			continue
+		}
+		j.live = append(j.live, s.Ref)
+
+		isSurplus := isOver || e.started != nil || e.mustEnd()
+		if i == real { // a wrapper that has written the file exit ends by itself, unless it is in the queue again
+			isSurplus = isOver && (e.exit == nil || s.State.waits())
+		}
+		if isSurplus && s.State != Ending {
+			j.surplus = append(j.surplus, s.Ref)
+		}
 	}
 }
 
@@ -331,7 +340,7 @@ func (t *Tracker) doubtIDs(condition func(*Job) bool) {
 	defer t.mu.Unlock()
 	for _, j := range t.jobs {
 		if condition(j) {
-			j.live, j.duplicates = nil, nil
+			j.live, j.surplus = nil, nil
 		}
 	}
 }
@@ -345,15 +354,12 @@ func (t *Tracker) sendCancels(ctx context.Context) bool {
 	var refs []Ref
 	t.mu.Lock()
 	for _, j := range t.jobs {
-		refs = append(refs, j.duplicates...)
-		j.duplicates = nil // the next answer of the queue has them again if they still exist
-		e := &j.evidence
-		wanted := (e.cancelled || e.requeued || e.neverRuns != "") && !j.verdict.Record.Ended &&
-			slices.ContainsFunc(j.live, func(r Ref) bool { return r.ID == j.ref.ID })
-		if wanted && !time.Now().Before(j.cancelAt) {
-			refs = append(refs, j.ref)
-			j.cancelAt = time.Now().Add(j.cancelWait.Next())
+		due := j.surplus
+		j.surplus = nil // the next answer of the queue has them again if they still exist
+		if j.evidence.mustEnd() && !j.verdict.Record.Ended && len(j.live) > 0 && !time.Now().Before(j.cancelAt) {
+			due, j.cancelAt = j.live, time.Now().Add(j.cancelWait.Next())
 		}
+		refs = append(refs, due...)
 	}
 	t.mu.Unlock()
 	if len(refs) == 0 {

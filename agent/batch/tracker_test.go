@@ -146,6 +146,20 @@ func (s *slowSystem) forget() {
 	s.jobs = nil
 }
 
+// addLate adds the batch job of a submit that had no answer.
+func (s *slowSystem) addLate(j *Job) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.add(j.spec.Name)
+}
+
+// isIdle reports whether all jobs have ended.
+func (s *slowSystem) isIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !slices.ContainsFunc(s.jobs, func(j Status) bool { return j.State != Ended })
+}
+
 func (s *slowSystem) setDown(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -325,9 +339,7 @@ func TestDuplicates(t *testing.T) {
 	simulate(t, s, func(w *tracked) {
 		j := w.follow()
 		w.submit(j)
-		s.mu.Lock()
-		s.add(j.spec.Name)
-		s.mu.Unlock()
+		s.addLate(j)
 		time.Sleep(time.Minute)
 		if n := s.count("cancel"); n != 0 {
 			t.Errorf("%d cancels before one has started", n)
@@ -349,9 +361,7 @@ func TestLeftovers(t *testing.T) {
 	simulate(t, s, func(w *tracked) {
 		j := w.follow()
 		_ = j.Submit(w.Context(), func(string) {})
-		s.mu.Lock()
-		s.add(j.spec.Name)
-		s.mu.Unlock()
+		s.addLate(j)
 		w.start(j, "1")
 		w.exit(j, "1", 0, "-")
 		w.awaitEnd(j, Exited, time.Minute)
@@ -359,6 +369,48 @@ func TestLeftovers(t *testing.T) {
 		j.Close()
 		w.await("the cancel", time.Minute, func() bool { return s.count("cancel") > 0 })
 		w.await("an empty tracker", time.Minute, func() bool { return len(w.all(func(*Job) bool { return true })) == 0 })
+	})
+}
+
+// TestTwoWaitingJobs: an attempt has two batch jobs, and none has started. Whatever ends it, none is left.
+func TestTwoWaitingJobs(t *testing.T) {
+	for name, c := range map[string]struct {
+		end   func(*tracked, *Job)
+		limit time.Duration
+	}{
+		"abort":              {func(_ *tracked, j *Job) { j.Cancel() }, time.Second},
+		"close":              {func(_ *tracked, j *Job) { j.Close() }, time.Minute},
+		"cancel by somebody": {func(w *tracked, j *Job) { _ = w.system.Cancel(w.Context(), []Ref{j.Ref()}) }, time.Minute},
+	} {
+		s := &slowSystem{}
+		simulate(t, s, func(w *tracked) {
+			j := w.follow()
+			w.submit(j)
+			s.addLate(j)
+			time.Sleep(65 * time.Second)
+			c.end(w, j)
+			w.await(name+": the end of both", c.limit, s.isIdle)
+		})
+	}
+}
+
+// TestLateJobAfterRenew: the first submit of an attempt arrives when the job of the second one has ended.
+func TestLateJobAfterRenew(t *testing.T) {
+	s := &slowSystem{}
+	simulate(t, s, func(w *tracked) {
+		j := w.follow()
+		if found, err := j.Find(w.Context()); found || err != nil {
+			w.Fatalf("found %v, %v", found, err)
+		}
+		j = j.Renew(j.spec)
+		w.submit(j)
+		w.start(j, "1")
+		w.exit(j, "1", 0, "-")
+		w.awaitEnd(j, Exited, time.Minute)
+		s.change("1", func(s *Status) { s.State = Ended })
+		s.addLate(j)
+		j.Close()
+		w.await("the cancel", time.Minute, s.isIdle)
 	})
 }
 
