@@ -160,6 +160,11 @@ func (j *Job) Find(ctx context.Context) (bool, error) {
 		j.setID(r.ID)
 		return true, nil
 	}
+	t.readFiles(j) // the accounting may have taken long
+	if j.isKnown() {
+		j.setID("")
+		return true, nil
+	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()

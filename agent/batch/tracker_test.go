@@ -19,6 +19,7 @@ type slowSystem struct {
 	mu      sync.Mutex
 	latency time.Duration                        // of each call
 	sbatch  time.Duration                        // how much longer a submit takes
+	sacct   time.Duration                        // how much longer the accounting takes
 	frozen  bool                                 // the accounting does not answer before the context ends
 	submit  func(s *slowSystem, spec Spec) error // nil: every job is accepted
 	down    error                                // of Queue
@@ -89,6 +90,7 @@ func (s *slowSystem) Queue(ctx context.Context) ([]Status, error) {
 
 func (s *slowSystem) History(ctx context.Context, refs []Ref) (map[Ref]Record, error) {
 	s.call(ctx, "history")
+	time.Sleep(s.sacct)
 	if s.frozen {
 		<-ctx.Done()
 		return nil, ErrUnavailable
@@ -321,6 +323,18 @@ func TestFindInAccounting(t *testing.T) {
 		}
 		if found, err := w.follow().Find(w.Context()); found || err != nil {
 			t.Errorf("an unknown job: found %v, %v", found, err)
+		}
+	})
+}
+
+// TestStartDuringFind: a job whose submit had no answer starts while the agent waits for the accounting.
+func TestStartDuringFind(t *testing.T) {
+	s := &slowSystem{sacct: 30 * time.Second}
+	simulate(t, s, func(w *tracked) {
+		j := w.follow()
+		time.AfterFunc(25*time.Second, func() { w.start(j, "1") })
+		if found, err := j.Find(w.Context()); !found || err != nil {
+			w.Errorf("found %v, %v", found, err)
 		}
 	})
 }
