@@ -43,8 +43,9 @@ type Job struct {
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
-	endedAt   time.Time // when the job was seen to have ended
-	hasRecord bool      // the accounting has answered about the ended job
+	endedAt     time.Time // when the job was seen to have ended
+	recordAsked time.Time // when the last answered query of the accounting about the job began
+	hasRecord   bool      // the accounting has answered about the ended job
 }
 
 // Follow follows the job of a Spec, and calls onChange after each change of its Verdict. ref has the batch system's id
@@ -141,8 +142,8 @@ func (j *Job) Find(ctx context.Context) (bool, error) {
 
 	j.beginSearch()
 	defer j.endSearch()
-	for range 2 {
-		if err := t.awaitQuery(ctx); err != nil {
+	for _, await := range []func(context.Context) error{t.awaitQuery, t.awaitQuery, j.awaitAccounting} {
+		if err := await(ctx); err != nil {
 			return false, err
 		}
 		t.readFiles(j)
@@ -150,20 +151,6 @@ func (j *Job) Find(ctx context.Context) (bool, error) {
 			j.setID("")
 			return true, nil
 		}
-	}
-
-	records, err := t.history(ctx, []Ref{j.Ref()})
-	if err != nil { // some sites have no accounting
-		t.cfg.Logger.Debug("cannot look for a job in the accounting", "name", j.spec.Name, "error", err)
-	}
-	for _, r := range records {
-		j.setID(r.ID)
-		return true, nil
-	}
-	t.readFiles(j) // the accounting may have taken long
-	if j.isKnown() {
-		j.setID("")
-		return true, nil
 	}
 
 	t.mu.Lock()
@@ -191,20 +178,37 @@ func (j *Job) isKnown() bool {
 	j.tracker.mu.Lock()
 	defer j.tracker.mu.Unlock()
 	e := &j.evidence
-	return e.status.State != "" || e.started != nil || e.exit != nil
+	return e.status.State != "" || e.started != nil || e.exit != nil || e.record.Ended || e.unended
 }
 
 // awaitQuery waits for an answer of the queue to a query that has not begun yet.
 func (t *Tracker) awaitQuery(ctx context.Context) error {
 	asked := time.Now()
+	return t.awaitAnswer(ctx, t.queryWanted, func() bool { return t.lastQuery.After(asked) })
+}
+
+// awaitAccounting waits for an answer of the accounting about the job that is not older than that of the queue. It does
+// not wait for an accounting that fails: some sites have none.
+func (j *Job) awaitAccounting(ctx context.Context) error {
+	t := j.tracker
+	t.mu.Lock()
+	lastQuery := t.lastQuery
+	t.mu.Unlock()
+	return t.awaitAnswer(ctx, t.recordWanted, func() bool {
+		return !j.recordAsked.Before(lastQuery) || !j.isUnexplained() || t.accountingFails()
+	})
+}
+
+// awaitAnswer requests answers by the channel wanted until a condition is true, which is called with mu held.
+func (t *Tracker) awaitAnswer(ctx context.Context, wanted chan struct{}, condition func() bool) error {
 	for {
 		t.mu.Lock()
-		last, answered := t.lastQuery, t.answered
+		isTrue, answered := condition(), t.answered
 		t.mu.Unlock()
-		if last.After(asked) {
+		if isTrue {
 			return nil
 		}
-		wake(t.queryWanted)
+		wake(wanted)
 		select {
 		case <-answered:
 		case <-ctx.Done():

@@ -3,6 +3,7 @@ package batch
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 )
@@ -117,10 +118,10 @@ func (t *Tracker) nextQuery(queue pacer) time.Duration {
 	return time.Minute // Follow ends the pause
 }
 
-// nextRecord returns the time until the accounting can be asked about the resources of an ended job.
+// nextRecord returns the time until the accounting can be asked about the resources of an ended job, or for Find.
 func (t *Tracker) nextRecord(accounting pacer) time.Duration {
 	left := time.Minute // watchQueue ends the pause
-	for _, j := range t.all((*Job).lacksRecord) {
+	for _, j := range t.all(func(j *Job) bool { return j.lacksRecord() || j.searching && j.isUnexplained() }) {
 		left = min(left, max(time.Until(accounting.next), recordDelay-time.Since(j.endedAt), time.Millisecond))
 	}
 	return left
@@ -168,8 +169,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		}
 	}
 	t.lastQuery = begun
-	close(t.answered)
-	t.answered = make(chan struct{})
+	t.announceAnswer()
 	t.mu.Unlock()
 
 	if t.direct {
@@ -264,19 +264,23 @@ func (t *Tracker) updateAll() {
 
 // withoutRecord returns the jobs that the accounting is to be asked about: those whose end nothing else explains, and
 // ended ones whose use of resources is wanted.
-func (t *Tracker) withoutRecord() []Ref {
+func (t *Tracker) withoutRecord() map[Ref]*Job {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var refs []Ref
+	jobs := map[Ref]*Job{}
 	for _, j := range t.jobs {
-		e := &j.evidence
-		unexplained := !j.verdict.Record.Ended && !j.goneSince.IsZero() && !e.record.Ended &&
-			(t.direct || e.status.Cause == "" && (e.exit == nil || e.exit.Cause == Cancelled))
-		if unexplained || j.lacksRecord() && time.Since(j.endedAt) >= recordDelay {
-			refs = append(refs, j.ref)
+		if j.isUnexplained() || j.lacksRecord() && time.Since(j.endedAt) >= recordDelay {
+			jobs[j.ref] = j
 		}
 	}
-	return refs
+	return jobs
+}
+
+// isUnexplained reports whether the job is gone, and only the accounting can say why. The caller holds mu.
+func (j *Job) isUnexplained() bool {
+	e := &j.evidence
+	return !j.verdict.Record.Ended && !j.goneSince.IsZero() && !e.record.Ended &&
+		(j.tracker.direct || e.status.Cause == "" && (e.exit == nil || e.exit.Cause == Cancelled))
 }
 
 // lacksRecord reports whether the accounting is to be asked about the resources that the ended job has used. The caller
@@ -294,13 +298,14 @@ func (t *Tracker) accountingFails() bool {
 // queryAccounting asks the accounting about jobs, and reports whether there were any to ask about. If it does not
 // answer, jobs end without it.
 func (t *Tracker) queryAccounting(ctx context.Context) bool {
-	refs := t.withoutRecord()
-	if len(refs) == 0 {
+	begun, jobs := time.Now(), t.withoutRecord()
+	if len(jobs) == 0 {
 		return false
 	}
-	records, err := t.history(ctx, refs)
+	records, err := t.history(ctx, slices.Collect(maps.Keys(jobs)))
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	defer t.announceAnswer()
 	if err != nil {
 		if t.accountingFailed.IsZero() {
 			t.cfg.Logger.Warn("the accounting of the batch system does not answer; jobs end without it", "error", err)
@@ -310,14 +315,19 @@ func (t *Tracker) queryAccounting(ctx context.Context) bool {
 	}
 	t.accountingFailed = time.Time{}
 
-	for ref, r := range records {
-		if j := t.jobs[ref.Name]; j != nil {
+	for ref, j := range jobs {
+		j.recordAsked = begun
+		if r, found := records[ref]; found {
 			j.noteRecord(r)
 		}
 	}
+	return true
+}
+
+// announceAnswer wakes all that wait for the queue or the accounting. The caller holds mu.
+func (t *Tracker) announceAnswer() {
 	close(t.answered)
 	t.answered = make(chan struct{})
-	return true
 }
 
 // noteRecord stores what the accounting has about the job. The caller holds mu.

@@ -339,6 +339,30 @@ func TestStartDuringFind(t *testing.T) {
 	})
 }
 
+// TestFindCost: the calls of the accounting do not depend on the number of jobs that are looked for.
+func TestFindCost(t *testing.T) {
+	for _, history := range []map[string]Record{nil, {"consort-j7": {ID: "7"}}} {
+		s := &slowSystem{latency: 100 * time.Millisecond, sacct: time.Second, history: history}
+		simulate(t, s, func(w *tracked) {
+			begun := time.Now()
+			var all sync.WaitGroup
+			for range 60 {
+				j := w.follow()
+				all.Go(func() {
+					_, want := history[j.spec.Name]
+					if found, err := j.Find(w.Context()); found != want || err != nil {
+						w.Errorf("%s: found %v, %v", j.spec.Name, found, err)
+					}
+				})
+			}
+			all.Wait()
+			if n := s.count("history"); n > 3 || time.Since(begun) > 30*time.Second {
+				w.Errorf("%d calls of the accounting in %v", n, time.Since(begun))
+			}
+		})
+	}
+}
+
 func TestSubmittedJobWithoutID(t *testing.T) {
 	simulate(t, &slowSystem{}, func(w *tracked) {
 		j := w.follow()
