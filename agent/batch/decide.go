@@ -27,7 +27,7 @@ type evidence struct {
 	cancelled bool     // the agent has requested the end of the job
 	requeued  bool     // the job waits in the queue again, although its wrapper had started before
 	removed   bool     // it waited in an array, and then the queue listed only other members
-	unsaved   bool     // this process has submitted it, and the queue has not listed it after stateDelay
+	unsaved   bool     // this process has submitted it; the queue has listed it only as waiting, before stateDelay
 	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 

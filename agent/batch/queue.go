@@ -207,7 +207,7 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	if real >= 0 {
 		e.status = listed[real]
 		j.ref.ID = e.status.ID
-		e.unsaved = e.unsaved && begun.Sub(j.acceptedAt) < stateDelay
+		e.unsaved = e.unsaved && e.status.State.waits() && begun.Sub(j.acceptedAt) < stateDelay
 	}
 
 	j.noteLive(listed, real)

@@ -846,10 +846,16 @@ func TestForgotten(t *testing.T) {
 		before    func(*tracked, *Job)
 		forgotten bool
 	}{
-		"new":             {func(w *tracked, j *Job) { w.submit(j); time.Sleep(5 * time.Second) }, true},
-		"old":             {func(w *tracked, j *Job) { w.submit(j); time.Sleep(time.Minute) }, false},
-		"started":         {func(w *tracked, j *Job) { w.submit(j); w.start(j, "1") }, false},
-		"cancelled":       {func(w *tracked, j *Job) { w.submit(j); j.Cancel() }, false},
+		"new":       {func(w *tracked, j *Job) { w.submit(j); time.Sleep(5 * time.Second) }, true},
+		"old":       {func(w *tracked, j *Job) { w.submit(j); time.Sleep(time.Minute) }, false},
+		"started":   {func(w *tracked, j *Job) { w.submit(j); w.start(j, "1") }, false},
+		"cancelled": {func(w *tracked, j *Job) { w.submit(j); j.Cancel() }, false},
+		"listed as running": {func(w *tracked, j *Job) { // during a prolog
+			time.Sleep(time.Second)
+			w.submit(j)
+			w.system.change("1", func(s *Status) { s.State = Running })
+			w.await("running", time.Minute, func() bool { return j.Verdict().State == Running })
+		}, false},
 		"earlier process": {func(_ *tracked, j *Job) { j.MarkSubmitted() }, false},
 	} {
 		simulate(t, &slowSystem{}, func(w *tracked) {
