@@ -75,7 +75,8 @@ type Attempt struct {
 	noSpace  bool // see WaitsForDisk
 
 	// Used by the goroutine of Run only.
-	recovered       bool     // an earlier process or an unanswered call may have done more than is in the journal
+	recovered       bool     // an earlier process may have done more than is in the journal
+	unanswered      bool     // the last submit had no answer
 	submittedAgain  bool     // see submitAgain
 	foundOutputs    []output // nil: not searched yet
 	uploadBegun     bool     // by this process

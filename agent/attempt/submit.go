@@ -58,7 +58,7 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		return failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err)
 	}
 	if err != nil {
-		a.recovered = true // the batch system may have the job: look for it before the next try
+		a.unanswered = true // the batch system may have the job: look for it before the next try
 		return fmt.Errorf("submit: %w", err)
 	}
 	return nil
@@ -78,24 +78,27 @@ func (a *Attempt) submitAgain() error {
 }
 
 // findOrPrepareAgain looks for a job that an earlier try may have submitted. If there is none and the agent was
-// restarted, it prepares the files again, because a power cut may have emptied them.
+// restarted, it prepares the files again, because a power cut may have emptied them. Otherwise the files stay as they
+// are, because the job of a submit without an answer can still arrive and start.
 func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error) {
-	if !a.recovered {
+	if !a.recovered && !a.unanswered {
 		return false, nil
 	}
 	if found, err = a.findJob(ctx); err != nil || found {
 		return found, err
 	}
 
-	prepared, err := a.prepareOnDisk(ctx)
-	if err != nil {
-		return false, err
-	}
-	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
-		return false, err
+	if a.recovered {
+		prepared, err := a.prepareOnDisk(ctx)
+		if err != nil {
+			return false, err
+		}
+		if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
+			return false, err
+		}
 	}
 	a.renewBatchJob() // the policy may have changed, and with it what to request
-	a.recovered = false
+	a.recovered, a.unanswered = false, false
 	return false, nil
 }
 

@@ -45,6 +45,7 @@ func TestSlurm(t *testing.T) {
 		"another login node":         w.testLoginNode,
 		"full disk":                  w.testFullDisk,
 		"killed agent":               w.testKilledAgent,
+		"lost submit":                w.testLostSubmit,
 		"arrays":                     w.testArrays,
 	})
 	s.checkCalls(t, 7)
@@ -297,6 +298,16 @@ func (w *slurmWorld) testKilledAgent(t *testing.T) {
 		}
 	}
 	together(t, tests)
+}
+
+// testLostSubmit has a submit without an answer that Slurm does not get. Such a job can arrive and start at any time, so
+// the agent must not touch the working directory before it submits again.
+func (w *slurmWorld) testLostSubmit(t *testing.T) {
+	s := w.newSite(t)
+	s.wrapSbatch(`mkdir "$0.lost" 2>/dev/null || exec "$0.counted" "$@"` + "\n" +
+		`cd "${0%/*}"/work/*/work && touch kept` + "\n" + noAnswer)
+	s.start("")
+	s.run(t, "[ -e kept ] || exit 1\n"+agenttest.Hello, nil).check("COMPLETED", "", 1)
 }
 
 // testFrozenController freezes Slurm's controller during a submit, for longer than sbatch waits. The controller takes

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -93,14 +92,7 @@ func (s *slurmSite) completeWaiting(jobs []*slurmJob) {
 
 func (w *slurmWorld) testArrayWithoutAnswer(t *testing.T) {
 	s, jobs := w.newBurst(t, 3, agenttest.Hello, `options = ["--begin=now+900"]`)
-	sbatch := filepath.Join(s.dir, "sbatch")
-	if err := os.Rename(sbatch, sbatch+".counted"); err != nil {
-		t.Fatal(err)
-	}
-	script := "#!/bin/sh\n\"$0.counted\" \"$@\" >/dev/null\necho 'Socket timed out on send/recv operation' >&2\nexit 1\n"
-	if err := os.WriteFile(sbatch, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	s.wrapSbatch(`"$0.counted" "$@" >/dev/null` + "\n" + noAnswer)
 	s.start("")
 	s.completeWaiting(jobs)
 }

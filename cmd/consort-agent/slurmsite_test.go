@@ -107,6 +107,21 @@ func (s *slurmSite) countCalls() {
 	}
 }
 
+// noAnswer ends a script as sbatch does when the controller does not answer.
+const noAnswer = "echo 'Socket timed out on send/recv operation' >&2\nexit 1\n"
+
+// wrapSbatch replaces sbatch by a script, which can call it as "$0.counted".
+func (s *slurmSite) wrapSbatch(script string) {
+	s.t.Helper()
+	sbatch := filepath.Join(s.dir, "sbatch")
+	if err := os.Rename(sbatch, sbatch+".counted"); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := os.WriteFile(sbatch, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 // calls returns how often the agents of the site have called a command, or how often it returned, for example
 // "sbatch returned 1".
 func (s *slurmSite) calls(what string) int {
