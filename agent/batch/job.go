@@ -54,8 +54,8 @@ func (t *Tracker) Follow(spec Spec, ref Ref, onChange func()) *Job {
 	return t.add(t.newJob(spec, ref, onChange))
 }
 
-// Renew returns a Job that replaces j, for another submit of the same attempt. spec must have the same name. A batch job
-// of an earlier submit may still appear. It then counts as one of the new Job.
+// Renew returns a Job that replaces j, for another submit of the same attempt. spec must have the same name. A batch
+// job of an earlier submit may still appear. It then counts as one of the new Job.
 func (j *Job) Renew(spec Spec) *Job {
 	next := j.tracker.newJob(spec, Ref{Submitted: j.Ref().Submitted}, j.onChange)
 	next.ambiguous = true

@@ -416,9 +416,9 @@ func TestTwoWaitingJobs(t *testing.T) {
 		end   func(*tracked, *Job)
 		limit time.Duration
 	}{
-		"abort":              {func(_ *tracked, j *Job) { j.Cancel() }, time.Second},
-		"close":              {func(_ *tracked, j *Job) { j.Close() }, time.Minute},
-		"cancel by somebody": {func(w *tracked, j *Job) { _ = w.system.Cancel(w.Context(), []Ref{j.Ref()}) }, time.Minute},
+		"abort":   {func(_ *tracked, j *Job) { j.Cancel() }, time.Second},
+		"close":   {func(_ *tracked, j *Job) { j.Close() }, time.Minute},
+		"scancel": {func(w *tracked, j *Job) { _ = w.system.Cancel(w.Context(), []Ref{j.Ref()}) }, time.Minute},
 	} {
 		s := &slowSystem{}
 		simulate(t, s, func(w *tracked) {

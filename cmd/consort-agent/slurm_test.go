@@ -300,8 +300,8 @@ func (w *slurmWorld) testKilledAgent(t *testing.T) {
 	together(t, tests)
 }
 
-// testLostSubmit has a submit without an answer that Slurm does not get. Such a job can arrive and start at any time, so
-// the agent must not touch the working directory before it submits again.
+// testLostSubmit has a submit without an answer that Slurm does not get. Such a job can arrive and start at any time,
+// so the agent must not touch the working directory before it submits again.
 func (w *slurmWorld) testLostSubmit(t *testing.T) {
 	s := w.newSite(t)
 	s.wrapSbatch(`mkdir "$0.lost" 2>/dev/null || exec "$0.counted" "$@"` + "\n" +

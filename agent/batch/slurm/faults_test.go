@@ -174,7 +174,8 @@ func TestHiddenPartition(t *testing.T) {
 	sitetest.AsAccount(t, system, o, func(t *testing.T, site *sitetest.Site) {
 		s := slurm.New(slurm.Config{})
 		spec := batchtest.NewSpec(t, t.TempDir(), "exit 0")
-		spec.WallTime, spec.Placement = time.Minute, batch.Placement{Partition: "low", Options: []string{"--begin=now+1hour"}}
+		spec.WallTime = time.Minute
+		spec.Placement = batch.Placement{Partition: "low", Options: []string{"--begin=now+1hour"}}
 		site.Run("scontrol", "update", "PartitionName=low", "Hidden=YES")
 		if r := submitOne(t, s, spec); r.Err != nil || !isQueued(t, s, spec.Name) {
 			t.Errorf("the job is not listed: %+v", r)
