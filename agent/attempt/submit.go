@@ -54,8 +54,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		facts.Reason = reason
 		reports.report("staging", facts)
 	})
-	if errors.Is(err, batch.ErrRejected) {
-		return failf(definition.ClassSiteConfig, "site %s: %v", a.rt.Site, err)
+	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
+		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
+		return failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
 	}
 	if err != nil {
 		a.unanswered = true // the batch system may have the job: look for it before the next try

@@ -46,6 +46,7 @@ func TestSlurm(t *testing.T) {
 		"full disk":                  w.testFullDisk,
 		"killed agent":               w.testKilledAgent,
 		"lost submit":                w.testLostSubmit,
+		"refused":                    w.testRefused,
 		"arrays":                     w.testArrays,
 	})
 	s.checkCalls(t, 7)
@@ -80,6 +81,16 @@ func (s *slurmSite) testUsage(t *testing.T) {
 	job := s.run(t, "sleep 70\n"+agenttest.Hello, nil).check("COMPLETED", "", 1)
 	if u := job.Facts.Usage; u == nil || u.MaxRSSBytes == 0 {
 		t.Errorf("the peak memory is missing: %+v", u)
+	}
+}
+
+// testRefused checks that a mistake in the rules of one site lets a job try other sites.
+func (w *slurmWorld) testRefused(t *testing.T) {
+	s := w.newSite(t, `options = ["--constraint=missing"]`)
+	s.start("")
+	job := s.run(t, agenttest.Hello, nil).wait("the end", func(job agenttest.Job) bool { return job.EndReported })
+	if job.Class != "site-transient" || !strings.Contains(job.Message, "Invalid feature") {
+		t.Errorf("%s: %s", job.Class, job.Message)
 	}
 }
 
