@@ -92,7 +92,7 @@ func (p *policyFile) read() error {
 		return err
 	}
 	for i := range now.Allow {
-		if err := p.checkPlacement(placementOf(&now.Allow[i])); err != nil {
+		if err := p.checkPlacement(PlacementOf(&now.Allow[i])); err != nil {
 			return fmt.Errorf("%s: rule %d: %w", p.rulesFile.path, i+1, err)
 		}
 	}
@@ -104,14 +104,14 @@ func (p *policyFile) read() error {
 	return nil
 }
 
-// placementOf returns where the batch system runs the jobs of a rule.
-func placementOf(rule *policy.Rule) batch.Placement {
+// PlacementOf returns where the batch system runs the jobs of a rule.
+func PlacementOf(rule *policy.Rule) batch.Placement {
 	return batch.Placement{Partition: rule.Partition, Account: rule.Account, QOS: rule.QOS, Options: rule.Options}
 }
 
 // CheckRule returns an error if the batch system does not support what a rule sets.
 func (c *Config) CheckRule(rule *policy.Rule) error {
-	return batchSystems[c.Batch.System].checkPlacement(placementOf(rule))
+	return batchSystems[c.Batch.System].checkPlacement(PlacementOf(rule))
 }
 
 // current returns the policy, and reads it again if it has changed. The caller holds mu.
@@ -187,7 +187,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Cores: lease.Resources.Total().Cores, MemoryBytes: lease.Resources.Total().MemoryBytes,
 		Duration: time.Duration(lease.RunLimitSeconds) * time.Second, URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
-			return attempt.MissingCapability(d, lease, p.capabilities(placementOf(rule))) == ""
+			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
 	})
 	if err != nil {
@@ -196,7 +196,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 
 	permission, err := permissionOf(now, d)
 	rule := &now.Allow[number-1]
-	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), placementOf(rule)
+	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
 	return permission, err
 }
 
@@ -243,7 +243,7 @@ func (p *policyFile) summary() policySummary {
 	accepts := []siteapi.AcceptRule{}
 	var placements []batch.Placement
 	for _, r := range now.Allow {
-		placements = append(placements, placementOf(&r))
+		placements = append(placements, PlacementOf(&r))
 		accepts = append(accepts, siteapi.AcceptRule{
 			Definition: r.Definition, Digests: r.Digests, Versions: r.Versions, Drafts: r.Drafts, Owners: r.Owners,
 			MaxCores: r.MaxCores, MaxMemoryBytes: int64(r.MaxMemory), MaxSeconds: int64(r.MaxDuration.Std().Seconds()),

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"consort/agent/agenttest"
+	"consort/agent/batch"
 	"consort/shared/testenv"
 )
 
@@ -47,7 +48,8 @@ func TestJobsCannotChangeDataAndSoftware(t *testing.T) {
 
 func TestTrialInSandbox(t *testing.T) {
 	testenv.Need(t, "bwrap")
-	if out, err := NewBatchCheck(newWorld(t).cfg).RunTrial(t.Context(), []string{"echo", "a"}); out != "a\n" || err != nil {
+	check := NewBatchCheck(newWorld(t).cfg)
+	if out, err := check.RunTrial(t.Context(), batch.Placement{}, []string{"echo", "a"}); out != "a\n" || err != nil {
 		t.Errorf("%q, %v", out, err)
 	}
 }

@@ -96,7 +96,7 @@ func (b *BatchCheck) prepare() error {
 
 // RunTrial runs a command as a small job, in a new folder below the work folder, and returns its standard output. It
 // fails with ErrNotShared if only the batch system knows that the job has ended.
-func (b *BatchCheck) RunTrial(ctx context.Context, argv []string) (output string, err error) {
+func (b *BatchCheck) RunTrial(ctx context.Context, where batch.Placement, argv []string) (output string, err error) {
 	system, end, err := b.open()
 	if err != nil {
 		return "", err
@@ -108,15 +108,18 @@ func (b *BatchCheck) RunTrial(ctx context.Context, argv []string) (output string
 		return "", fmt.Errorf("make a folder for the trial job: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	return runTrial(ctx, system, dir, argv)
+	return runTrial(ctx, system, where, dir, argv)
 }
 
 // runTrial runs a command with the files of its job in dir.
-func runTrial(ctx context.Context, system batch.System, dir string, argv []string) (output string, err error) {
+func runTrial(ctx context.Context, system batch.System, where batch.Placement, dir string,
+	argv []string,
+) (string, error) {
 	spec, err := trialSpec(dir, argv)
 	if err != nil {
 		return "", err
 	}
+	spec.Placement = where
 	result := system.Submit(ctx, []batch.Spec{spec})[0]
 	if result.Err != nil {
 		return "", fmt.Errorf("submit a trial job: %w", result.Err)

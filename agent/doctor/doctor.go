@@ -3,6 +3,7 @@
 //
 //   - network.go: the coordinators
 //   - site.go: files, disk and batch system
+//   - data.go: data folders
 //   - software.go: modules, conda environments and containers
 package doctor
 
@@ -36,7 +37,7 @@ type Batch interface {
 	Check(ctx context.Context) []batch.Finding
 	// RunTrial runs a command as a small job, with a working directory in the work folder, and returns its standard
 	// output. It fails with agent.ErrNotShared if the files of the job do not appear on this machine.
-	RunTrial(ctx context.Context, argv []string) (output string, err error)
+	RunTrial(ctx context.Context, where batch.Placement, argv []string) (output string, err error)
 }
 
 // Config has what to check.

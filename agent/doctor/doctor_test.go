@@ -25,7 +25,31 @@ type queue struct {
 
 func (q queue) Check(context.Context) []batch.Finding { return []batch.Finding{{Subject: "sbatch"}} }
 
-func (q queue) RunTrial(context.Context, []string) (string, error) { return q.output, q.err }
+func (q queue) RunTrial(_ context.Context, where batch.Placement, _ []string) (string, error) {
+	if where.Account == "nope" {
+		return "", batch.ErrRejected
+	}
+	return q.output, q.err
+}
+
+// TestTrialOfEachPlacement: a wrong rule is named, and does not prevent the other checks.
+func TestTrialOfEachPlacement(t *testing.T) {
+	site := agent.Config{Policy: filepath.Join(t.TempDir(), "policy.toml")}
+	text := "format = 1\n"
+	for _, account := range []string{"nope", "astro", "astro", "solar"} {
+		text += "[[allow]]\ndefinition = 'probe'\nversion = ['*']\naccount = '" + account + "'\n"
+	}
+	if err := os.WriteFile(site.Policy, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	cfg := Config{TrialTimeout: time.Minute, Batch: func(agent.Config) Batch { return queue{output: "node n7\n"} }}
+	all := checkBatch(t.Context(), cfg, site)
+	if len(all) != 5 || all[1].OK || !strings.Contains(all[1].Fix, "rule 1") || all[2].Detail != "it ran on n7" ||
+		!strings.Contains(all[4].Detail, "rule 4") {
+		t.Errorf("%+v", all)
+	}
+}
 
 // examine enrols a site, changes its agent.toml, and returns the result of a check.
 func examine(t *testing.T, q queue, check, pattern, text string) Result {

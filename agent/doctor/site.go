@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent"
+	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/config"
 )
@@ -127,19 +129,53 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		all = append(all, Result{Check: f.Subject, OK: f.Problem == "", Detail: f.Detail, Problem: f.Problem, Fix: f.Fix})
 	}
 
-	trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
-	defer cancel()
-	output, err := system.RunTrial(trial, trialCommand(site))
-	switch {
-	case errors.Is(err, agent.ErrNotShared):
-		return append(all, ok("trial job", "it ran"), problem("work folder", err.Error(),
-			"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
-	case err != nil:
-		return append(all, problem("trial job", err.Error(), "run a small job by hand as this account. If the queue is "+
-			"long, repeat this check with a larger --wait"))
+	hasRun := false
+	for _, p := range placements(site) {
+		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
+		output, err := system.RunTrial(trial, p.Placement, trialCommand(site))
+		cancel()
+		switch {
+		case errors.Is(err, agent.ErrNotShared):
+			return append(all, ok("trial job", "it ran"), problem("work folder", err.Error(),
+				"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
+		case err != nil:
+			all = append(all, p.problem(err))
+		case hasRun:
+			all = append(all, ok("trial job", fmt.Sprintf("it also ran as a job of rule %d", p.rule)))
+		default:
+			all, hasRun = slices.Concat(all, readTrial(site, output), checkSoftware(ctx, cfg, site, p.Placement)), true
+		}
 	}
-	all = append(all, readTrial(site, output)...)
-	return append(all, checkSoftware(ctx, cfg, site)...)
+	return all
+}
+
+// placement is where the jobs of some rules run.
+type placement struct {
+	batch.Placement
+	rule int // the first of them, from 1; 0: there is no rule
+}
+
+// placements returns the different placements of the policy. Without rules, it returns the batch system's default.
+func placements(site agent.Config) (all []placement) {
+	p, err := policy.Load(site.Policy)
+	if err != nil || len(p.Allow) == 0 { // checkPolicy reports it
+		return []placement{{}}
+	}
+	for i := range p.Allow {
+		next := agent.PlacementOf(&p.Allow[i])
+		if !slices.ContainsFunc(all, func(p placement) bool { return reflect.DeepEqual(p.Placement, next) }) {
+			all = append(all, placement{next, i + 1})
+		}
+	}
+	return all
+}
+
+func (p placement) problem(err error) Result {
+	fix := "run a small job by hand as this account. If the queue is long, repeat this check with a larger --wait"
+	if p.rule > 0 {
+		fix = fmt.Sprintf("check partition, account, qos and options in rule %d of the policy, or %s", p.rule, fix)
+	}
+	return problem("trial job", err.Error(), fix)
 }
 
 // trialScript prints what a job sees, one word and a value in each line. Its arguments are the key, the home folder of

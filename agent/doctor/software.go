@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"consort/agent"
+	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/shared/definition"
@@ -15,7 +16,7 @@ import (
 
 // checkSoftware runs a trial job for each software that needs more than variables. It also does so if this
 // machine lacks a folder of its path, because the compute nodes may have it.
-func checkSoftware(ctx context.Context, cfg Config, site agent.Config) (all []Result) {
+func checkSoftware(ctx context.Context, cfg Config, site agent.Config, where batch.Placement) (all []Result) {
 	p, err := policy.Load(site.Policy)
 	if err != nil {
 		return nil // checkPolicy reports it
@@ -26,7 +27,7 @@ func checkSoftware(ctx context.Context, cfg Config, site agent.Config) (all []Re
 		}
 		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
 		result := ok("software "+name, "a trial job got it")
-		if err := trySoftware(trial, cfg.Batch(site), p, name); err != nil {
+		if err := trySoftware(trial, cfg.Batch(site), where, p, name); err != nil {
 			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/software.md")
 		}
 		cancel()
@@ -43,7 +44,7 @@ func isNoFolder(path string) bool {
 // pathScript fails if one of its arguments is no folder.
 const pathScript = `for dir do [ -d "$dir" ] || { echo "the folder $dir of path is missing" >&2; exit 1; }; done`
 
-func trySoftware(ctx context.Context, system Batch, p *policy.Policy, name string) error {
+func trySoftware(ctx context.Context, system Batch, where batch.Placement, p *policy.Policy, name string) error {
 	setup, err := software.Choose(p, []definition.Software{{Name: name}})
 	if err != nil {
 		return err
@@ -62,6 +63,6 @@ func trySoftware(ctx context.Context, system Batch, p *policy.Policy, name strin
 		return err
 	}
 	check := append([]string{"/bin/sh", "-c", pathScript, "consort"}, p.Software[name].Path...)
-	_, err = system.RunTrial(ctx, slices.Concat([]string{"env"}, job.Env, launch.Command(nil, check)))
+	_, err = system.RunTrial(ctx, where, slices.Concat([]string{"env"}, job.Env, launch.Command(nil, check)))
 	return err
 }
