@@ -32,7 +32,7 @@ var dataParts = []struct{ path, without string }{
 	{"pki/cluster.key", "the values of secret parameters would be lost"},
 	{"pki/ca.crt", "the nodes of the cluster would refuse a new authority"},
 	{"pki/ca.key", "the nodes of the cluster would refuse a new authority"},
-	{"content/sha256", "inputs and results would be lost (if other nodes have them, create it as an empty folder)"},
+	{"content/sha256", "inputs and results would be lost. If other nodes have them, create it as an empty folder"},
 	{statePart, logUncheckable},
 	{"pki/node.crt", "other nodes would not know this one"},
 	{"pki/node.key", "other nodes would not know this one"},
@@ -95,8 +95,9 @@ func hasContent(dir string) (bool, error) {
 }
 
 func incomplete(dir, part, without string) error {
-	return fmt.Errorf("%w: %s is missing in %s: %s; restore the whole data folder from one backup, "+
-		"or choose an empty one for a new cluster", ErrIncomplete, part, dir, without)
+	return fmt.Errorf("%w: %s is missing in %s: %s. If this is the only node, restore the whole data folder from one "+
+		"backup, or choose an empty one for a new cluster; a node of several can be replaced",
+		ErrIncomplete, part, dir, without)
 }
 
 // checkState fails if the state is that of another cluster, if its log is missing, or if it is empty although the

@@ -118,10 +118,14 @@ func (s *Server) reachable(configured string, l net.Listener) string {
 	return net.JoinHostPort(host, port)
 }
 
-func (s *Server) disk() (free uint64, low bool) {
+func (s *Server) disk() (free uint64, problem string) {
 	bytes, _, _ := content.FreeSpace(s.cfg.Dir)
-	low, _, err := s.files.LowSpace()
-	return uint64(bytes), low || err != nil
+	if low, _, err := s.files.LowSpace(); err != nil {
+		problem = "its folder content is lost or cannot be read; see docs/files.md"
+	} else if low {
+		problem = "its disk is nearly full"
+	}
+	return uint64(bytes), problem
 }
 
 // watchMembership returns an error when this node was removed. It cannot start again after that.

@@ -50,8 +50,8 @@ type Config struct {
 
 	// Addresses returns all host:port at which other nodes may be.
 	Addresses func() []string
-	// Disk returns the free bytes, and whether they are too few for new jobs.
-	Disk      func() (free uint64, low bool)
+	// Disk returns the free bytes, and why the disk can take no new jobs; empty: it can.
+	Disk      func() (free uint64, problem string)
 	WallClock func() time.Time
 	// Now is the cluster's time on the leader.
 	Now func() time.Time

@@ -90,7 +90,7 @@ func (s *Service) handleReport(context.Context, string, none) (report, error) {
 }
 
 func (s *Service) ownReport() report {
-	free, low := s.cfg.Disk()
+	free, diskProblem := s.cfg.Disk()
 	r := report{
 		Version: s.cfg.Self.Version, Level: s.cfg.Self.Level, Applied: s.cfg.Replica.Status().Applied, Free: free,
 		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
@@ -104,8 +104,8 @@ func (s *Service) ownReport() report {
 	if s.cutOff.Load() {
 		r.Unfit = "most nodes cannot connect to it; check its firewall"
 	}
-	if low && r.Unfit == "" {
-		r.Unfit = "its disk is nearly full"
+	if r.Unfit == "" {
+		r.Unfit = diskProblem
 	}
 	return r
 }

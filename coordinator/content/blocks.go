@@ -16,8 +16,8 @@ const blockSize = 256 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Checksums has the CRC-32C of each block of a file, so that a part can be checked before it is sent. One more CRC at the
-// end covers the others, and the SHA-256 and size of the file.
+// Checksums has the CRC-32C of each block of a file, so that a part can be checked before it is sent. One more CRC at
+// the end covers the others, and the SHA-256 and size of the file.
 type Checksums []byte
 
 // ChecksumsSize returns the length of the Checksums of a file.

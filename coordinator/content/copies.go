@@ -45,8 +45,8 @@ func (s *Store) ReceiveCopy(ctx context.Context, r io.Reader, want File) (*Copy,
 	return nil, fmt.Errorf("the copy of %s: %w", want.SHA256, err)
 }
 
-// StoreCopies moves copies into the store. They are durable after SyncFolders. All are synced before the first is moved:
-// each change between two syncs would make the file system write its journal again.
+// StoreCopies moves copies into the store. They are durable after SyncFolders. All are synced before the first is
+// moved: each change between two syncs would make the file system write its journal again.
 func (s *Store) StoreCopies(copies []*Copy) error {
 	var syncs errgroup.Group
 	syncs.SetLimit(syncWorkers)

@@ -14,7 +14,8 @@ type SpaceLimit struct {
 	Bytes    int64
 }
 
-func (l SpaceLimit) isAbove(bytes int64, fraction float64) bool {
+// isMoreThan reports whether the limit demands more than is free.
+func (l SpaceLimit) isMoreThan(bytes int64, fraction float64) bool {
 	return bytes < l.Bytes && fraction < l.Fraction
 }
 
@@ -77,8 +78,11 @@ func (s *space) free() (bytes int64, fraction float64, err error) {
 		s.freeBytes, s.totalBytes, s.err = s.limits.Statfs(s.path)
 		s.readAt = time.Now()
 	}
-	if s.err != nil || s.totalBytes == 0 {
-		return 0, 0, s.err
+	if s.err != nil {
+		return 0, 0, fmt.Errorf("%w: %w", ErrNotSafe, s.err) // another node may take the file
+	}
+	if s.totalBytes == 0 {
+		return 0, 0, nil
 	}
 	return s.freeBytes, float64(s.freeBytes) / float64(s.totalBytes), nil
 }
@@ -89,7 +93,7 @@ func (s *space) low() (soft, hard bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	return s.limits.Soft.isAbove(bytes, fraction), s.limits.Hard.isAbove(bytes, fraction), nil
+	return s.limits.Soft.isMoreThan(bytes, fraction), s.limits.Hard.isMoreThan(bytes, fraction), nil
 }
 
 // checkRoom is checkSoft, and also fails if a file of this size would leave less than the hard limit.
@@ -101,7 +105,7 @@ func (s *space) checkRoom(size int64) error {
 	if err != nil || bytes == 0 {
 		return err
 	}
-	if left := bytes - size; s.limits.Hard.isAbove(left, fraction*float64(left)/float64(bytes)) {
+	if left := bytes - size; s.limits.Hard.isMoreThan(left, fraction*float64(left)/float64(bytes)) {
 		return s.diskLowError()
 	}
 	return nil

@@ -97,9 +97,9 @@ func Open(cfg Config) (*Store, error) {
 		cfg.WallClock = time.Now
 	}
 	s := &Store{
-		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, space: newSpace(cfg.SpaceLimits, cfg.Dir),
-		folders: map[string]*folder{}, damaged: cfg.Damaged,
+		dir: cfg.Dir, log: cfg.Logger, clock: cfg.WallClock, folders: map[string]*folder{}, damaged: cfg.Damaged,
 	}
+	s.space = newSpace(cfg.SpaceLimits, s.tmpDir()) // fails if the folders are lost, until Open makes them again
 	s.buffers.New = func() any { return new([copyBuffer]byte) }
 
 	if err := os.RemoveAll(s.tmpDir()); err != nil {

@@ -6,6 +6,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -148,4 +149,21 @@ func TestRepairOfObjectByHand(t *testing.T) {
 		w.settle(f)
 		w.wantReadable(0, f)
 	})
+}
+
+// TestFolderIsLostWhileRunning: the status names the cause until the restart, and clients are sent to other nodes.
+func TestFolderIsLostWhileRunning(t *testing.T) {
+	withLocal(t, 3, func(w *world) {
+		f, folder := w.upload(0, random(100)), filepath.Join(w.nodes[2].Config.Dir, "content")
+		w.settle(f)
+		w.must(os.RemoveAll(folder))
+		w.must(os.MkdirAll(filepath.Join(folder, "sha256"), 0o700))
+		w.eventually("the status names the folder", func() bool {
+			return strings.Contains(strings.Join(w.nodes[0].Cluster().Problems, "\n"), "folder content is lost")
+		})
+		w.wantBusy(w.tryUpload(2, random(10)))
+		w.stop(2)
+		w.start(2)
+		w.settle(f)
+	}, withoutPasses)
 }

@@ -165,7 +165,7 @@ func (us *Uploads) Sealed(job string, epoch uint64) (bool, error) {
 	return true, nil
 }
 
-// SealedFile returns a file of an attempt's seal. It reports false if the seal has no such file, or if there is no seal.
+// SealedFile returns a file of an attempt's seal. It reports false if there is no seal with such a file.
 func (us *Uploads) SealedFile(job string, epoch uint64, path string) (ManifestFile, bool, error) {
 	a, err := us.folder(attemptID{job, epoch})
 	if err != nil {

@@ -172,7 +172,7 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	case source.err != nil:
 		return source.err
 	case err != nil:
-		return errors.Join(errStore, err)
+		return fmt.Errorf("%w: %w", errStore, err)
 	}
 	upload.Content = stored
 	p.form.Files = append(p.form.Files, upload)

@@ -105,7 +105,7 @@ func (h *Handlers) putParameter(c *fiber.Ctx) error {
 	return h.updateFromForm(c, t, form)
 }
 
-func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, uploads request.Store) (*request.Form, error) {
+func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store request.Store) (*request.Form, error) {
 	j, err := h.Jobs.Get(request.Context(c), t.Principal, t.list, t.id)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, upload
 	if in == nil {
 		return request.ParseValue(c, name, request.FormLimits())
 	}
-	return request.ParseFile(c, in.Name, request.FormLimits(), uploads)
+	return request.ParseFile(c, in.Name, request.FormLimits(), store)
 }
 
 // changeableTarget is readTarget for a job that is PENDING and that the caller can change. It is called before the body
