@@ -269,8 +269,8 @@ type ArraySubmitter interface {
 	// IndexVariable returns the name of the environment variable in which the script of a member gets its index.
 	IndexVariable() string
 
-	// SubmitArray submits size members, at least 2, and returns their ids in the order of the indexes. It takes all or
-	// none. Errors are those of a Result. After a refusal, the Tracker tries single jobs and smaller arrays.
+	// SubmitArray submits size members, and returns their ids in the order of the indexes. It takes all or none. Errors
+	// are those of a Result. The Tracker asks for at least 2. After a refusal, it tries single jobs and smaller arrays.
 	//
 	// spec is used like that of a single job. Name is the name of the array. Resources and limits are those of each
 	// member. Dir is a folder of the array. Wrapper is a script there, which runs the wrapper of the member that

@@ -140,7 +140,7 @@ func (s Setup) activate(keep []string) []string {
 	return slices.Concat(command, steps, []string{"--"})
 }
 
-// condaVariables returns what packages and "conda env config vars" have set. Most environments have none of these files.
+// condaVariables returns what packages and "conda env config vars" have set. Most environments have none.
 func condaVariables(prefix string) map[string]string {
 	var state struct {
 		Variables map[string]string `json:"env_vars"`

@@ -5,6 +5,7 @@
 //   - submit.go: the options of qsub, and the meaning of its messages
 //   - jobs.go: the output of qstat and qacct
 //   - queues.go: queues, the parallel environment, and how memory is reserved
+//   - limits.go: the queues whose limits are high enough for a job
 package gridengine
 
 import (

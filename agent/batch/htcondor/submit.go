@@ -106,6 +106,7 @@ func description(spec batch.Spec, size int) string {
 	// directory, the schedd could not connect to the job again, and would hold it for ever.
 	add("initialdir = /\nerror = %s", filepath.Join(spec.Dir, batch.LogFile))
 	add("batch_name = %s\n+ConsortOwner = \"%s\"", spec.Name, notInOwner.ReplaceAllString(spec.Owner, "_"))
+	// The members of an array have indexes from 1. A single job has the index 0.
 	add("index = $(Process) + %d\n+ConsortIndex = $INT(index)", min(1, size-1))
 	add(`environment = "%s=$(Cluster).$(Process) %s=$INT(index)"`, batch.IDVariable, indexVariable)
 
