@@ -34,7 +34,9 @@ func (s *Service) Get(ctx context.Context, p auth.Principal, list, id string) (*
 }
 
 func (s *Service) get(ctx context.Context, p auth.Principal, a auth.Action, list, id string) (*Job, error) {
-	j, err := s.read(ctx, list, id, func(j *state.Job) error { return s.cfg.Guard.Allow(p, a, auth.Job(j)) })
+	j, err := s.read(ctx, list, id, func(_ *state.View, j *state.Job) error {
+		return s.cfg.Guard.Allow(p, a, auth.Job(j))
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +46,7 @@ func (s *Service) get(ctx context.Context, p auth.Principal, a auth.Action, list
 // getShared is Get for many callers that want the same job at the same moment.
 func (s *Service) getShared(ctx context.Context, p auth.Principal, list, id string) (*Job, error) {
 	j, err := s.shared.get(ctx, id, func(ctx context.Context) (*Job, error) {
-		return s.read(ctx, "", id, func(*state.Job) error { return nil })
+		return s.read(ctx, "", id, func(*state.View, *state.Job) error { return nil })
 	})
 	if err != nil {
 		return nil, err
@@ -58,15 +60,15 @@ func (s *Service) getShared(ctx context.Context, p auth.Principal, list, id stri
 	return s.hideSources(p, j)
 }
 
-// read reads a job if allow accepts it.
-func (s *Service) read(ctx context.Context, list, id string, allow func(*state.Job) error) (*Job, error) {
+// read reads a job if allow accepts it. allow may read more from the same view.
+func (s *Service) read(ctx context.Context, list, id string, allow func(*state.View, *state.Job) error) (*Job, error) {
 	var j *Job
 	err := s.view(ctx, func(v *state.View) error {
 		h, err := findJob(v, list, id)
 		if err != nil {
 			return err
 		}
-		if err = allow(h); err != nil {
+		if err = allow(v, h); err != nil {
 			return err
 		}
 		j, err = s.load(v, h)
@@ -171,21 +173,21 @@ func (s *Service) Head(ctx context.Context, p auth.Principal, list, id string) (
 	return j, err
 }
 
-// Attempts returns the attempts of a job that p may read, oldest first.
-func (s *Service) Attempts(ctx context.Context, p auth.Principal, id string) ([]*state.Attempt, error) {
-	var attempts []*state.Attempt
-	err := s.view(ctx, func(v *state.View) error {
-		j, err := findJob(v, "", id)
-		if err != nil {
-			return err
+// GetWithAttempts is Get, and also returns the attempts of the same version of the job, oldest first.
+func (s *Service) GetWithAttempts(
+	ctx context.Context, p auth.Principal, list, id string,
+) (j *Job, attempts []*state.Attempt, err error) {
+	j, err = s.read(ctx, list, id, func(v *state.View, h *state.Job) (err error) {
+		if err = s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(h)); err == nil {
+			attempts, err = v.Attempts(id)
 		}
-		if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
-			return err
-		}
-		attempts, err = v.Attempts(id)
 		return err
 	})
-	return attempts, err
+	if err != nil {
+		return nil, nil, err
+	}
+	j, err = s.hideSources(p, j)
+	return j, attempts, err
 }
 
 // Wait returns the job when its phase changes, or after timeout (at most MaxWait). It returns at once if the phase is

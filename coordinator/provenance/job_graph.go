@@ -14,11 +14,7 @@ import (
 // collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. The error
 // is jobs.ErrBusy if there is no memory for it.
 func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
-	job, err := s.cfg.Jobs.Get(ctx, p, list, id)
-	if err != nil {
-		return nil, err
-	}
-	attempts, err := s.cfg.Jobs.Attempts(ctx, p, id)
+	job, attempts, err := s.cfg.Jobs.GetWithAttempts(ctx, p, list, id)
 	if err != nil {
 		return nil, err
 	}

@@ -162,11 +162,11 @@ func (h *Handlers) readJob(c *fiber.Ctx) (*jobs.Job, error) {
 }
 
 func (h *Handlers) getJob(c *fiber.Ctx) error {
-	j, err := h.readJob(c)
+	id, err := request.Param(c, "id")
 	if err != nil {
-		return httperror.HideForbidden(err)
+		return err
 	}
-	attempts, err := h.Jobs.Attempts(request.Context(c), request.Principal(c), j.Id)
+	j, attempts, err := h.Jobs.GetWithAttempts(request.Context(c), request.Principal(c), "", id)
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}

@@ -177,11 +177,7 @@ func (h *Handlers) postRun(c *fiber.Ctx) error {
 
 // load reads the job and its attempts. If the job has ended, it also stores that its owner has seen that.
 func (v *jobView) load(ctx context.Context) (*jobData, error) {
-	j, err := v.Jobs.Get(ctx, v.user, "", v.id)
-	if err != nil {
-		return nil, err
-	}
-	attempts, err := v.Jobs.Attempts(ctx, v.user, v.id)
+	j, attempts, err := v.Jobs.GetWithAttempts(ctx, v.user, "", v.id)
 	if err != nil {
 		return nil, err
 	}
