@@ -9,7 +9,7 @@ RACE    := $(if $(shell command -v $$(go env CC)),-race)
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
 # How long clusters are tested under faults.
-SOAKTIME ?= 15m
+SOAKTIME ?= 30m
 
 export CGO_ENABLED ?= 0
 export PATH := $(PATH):$(TOOLS)
