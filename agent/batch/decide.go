@@ -44,7 +44,7 @@ type evidence struct {
 //
 //	a trusted system lists the job        | as it says
 //	file exit says                        | ended that way; accounting is not needed
-//	  but the wrapper got TERM            | the queue or the accounting know who sent it
+//	  but by TERM or KILL                 | the queue or the accounting know who sent it
 //	the queue lists the job as alive      | as listed; a job whose wrapper has started runs
 //	the job is gone                       |
 //	  the agent wanted that               | ended for the agent's reason
@@ -115,7 +115,7 @@ const secondStart = 75
 // byExitFile returns how the wrapper says that the code ended. Outputs are complete then.
 func (e evidence) byExitFile() Verdict {
 	cause, reason := e.exit.Cause, e.exit.Problem()
-	if cause == Cancelled {
+	if e.exit.mayBeStopped() {
 		known, _ := e.knownCause()
 		switch {
 		case e.cancelled && e.exit.Status == 0:
@@ -126,11 +126,11 @@ func (e evidence) byExitFile() Verdict {
 			cause = Preempted
 		case known != "":
 			cause = known
-		case e.exitFor < 3*e.queryGap:
+		case e.mayLearnCause():
 			v := e.alive()
 			v.State = Ending
 			return v
-		default: // perhaps its node was switched off
+		case cause == Cancelled: // perhaps its node was switched off
 			cause, reason = Unknown, "it got the signal TERM"
 		}
 	}
@@ -142,6 +142,12 @@ func (e evidence) byExitFile() Verdict {
 		r.ExitCode, r.Signal = e.exit.Code(), e.exit.Signal()
 	}
 	return v
+}
+
+// mayLearnCause reports whether the batch system may still say why the code got a signal. Some say that only after the
+// job has left the queue.
+func (e evidence) mayLearnCause() bool {
+	return min(e.exitFor, e.goneFor) < 3*e.queryGap && e.exitFor < e.maxMissing
 }
 
 // alive returns the status of a job that has not ended.

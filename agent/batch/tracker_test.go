@@ -134,6 +134,43 @@ func TestNeverStarts(t *testing.T) {
 	})
 }
 
+// TestKilledCode: a batch system signals the processes of a job one after the other. If the code is first, the wrapper
+// can report its end as if nothing else had happened.
+func TestKilledCode(t *testing.T) {
+	for _, c := range []struct {
+		situation string
+		status    int
+		listedFor time.Duration // as running, after the file exit
+		recorded  Cause         // empty: there is no accounting
+		want      Cause
+	}{
+		{"evicted", 128 + 9, 0, Preempted, Preempted},
+		{"evicted by TERM", 128 + 15, 0, Preempted, Preempted},
+		{"evicted, and the queue is late", 128 + 9, 5 * time.Minute, Preempted, Preempted},
+		{"by itself", 128 + 9, 0, Exited, Exited},
+		{"nobody knows", 128 + 9, 0, "", Exited},
+	} {
+		t.Run(c.situation, func(t *testing.T) {
+			s := &slowSystem{}
+			if c.recorded != "" {
+				s.history = map[string]Record{"consort-j1": {Ended: true, Cause: c.recorded}}
+			}
+			simulate(t, s, func(w *tracked) {
+				j := w.follow()
+				w.submit(j)
+				s.change("1", func(s *Status) { s.State = Running })
+				w.start(j, "1")
+				w.exit(j, "1", c.status, "-")
+				time.Sleep(c.listedFor)
+				s.forget()
+				if r := w.awaitEnd(j, c.want, time.Minute); c.want == Exited && r.Signal != 9 {
+					w.Errorf("%+v", r)
+				}
+			})
+		})
+	}
+}
+
 // TestRequeue: the batch system takes the node away and puts the job into the queue again.
 func TestRequeue(t *testing.T) {
 	s := &slowSystem{}
