@@ -123,6 +123,9 @@ func (r *Replica) startRaft() error {
 	if err := r.catchUpWithReference(h); err != nil {
 		return err
 	}
+	if err := r.removeUnfinishedSnapshots(); err != nil {
+		return err
+	}
 
 	cached, err := raft.NewLogCache(entriesCached, r.logStore)
 	if err != nil {
@@ -145,6 +148,21 @@ func (r *Replica) startRaft() error {
 	r.startedRaft.Store(r.raft)
 	r.startLoops(notify)
 	r.wg.Go(func() { r.checkOldEntries(h) })
+	return nil
+}
+
+// removeUnfinishedSnapshots removes what a crash during a snapshot has left. Raft would only warn about it.
+func (r *Replica) removeUnfinishedSnapshots() error {
+	dir := filepath.Join(r.cfg.Dir, "snapshots")
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".tmp" {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove unfinished snapshots: %w", err)
+	}
 	return nil
 }
 

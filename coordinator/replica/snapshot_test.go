@@ -50,6 +50,25 @@ func TestReferences(t *testing.T) {
 	}
 }
 
+// TestUnfinishedSnapshot: a snapshot that a crash has interrupted can be as large as the state, and must not stay.
+func TestUnfinishedSnapshot(t *testing.T) {
+	n := cluster(t, 1)[0]
+	proposeMany(t, n.start(t), "old")
+	snapshot(t, n.replica)
+	unfinished, err := n.replica.snapshots.Create(raft.SnapshotVersionMax, 99, 9, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unfinished.Cancel()
+	n.stop(t)
+
+	n.start(t)
+	left, err := os.ReadDir(filepath.Join(n.dir, "snapshots"))
+	if err != nil || len(left) != 1 || strings.HasPrefix(left[0].Name(), unfinished.ID()) {
+		t.Errorf("the folder of the snapshots has %v, %v", left, err)
+	}
+}
+
 // loseChanges takes a snapshot, stops the node, and puts back an earlier state. It returns all commands.
 func loseChanges(t *testing.T, n *node) []string {
 	t.Helper()
