@@ -49,7 +49,7 @@ func checkPolicy(path string) Result {
 	case len(p.Allow) == 0:
 		return ok(check, "allows no job yet; to allow one, run: consort-agent allow NAME")
 	}
-	return ok(check, fmt.Sprintf("%d rules in %s", len(p.Allow), path))
+	return ok(check, fmt.Sprintf("%s, rules: %d", path, len(p.Allow)))
 }
 
 // checkDisks checks the folders of the agent that exist, or will be created.

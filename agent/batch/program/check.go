@@ -42,7 +42,7 @@ func CheckPartitions(ctx context.Context, system batch.System, command string) [
 	var list []batch.Finding
 	for _, p := range capacity.Partitions {
 		f := batch.Finding{Subject: "partition " + p.Name, Problem: p.Unavailable}
-		f.Detail = fmt.Sprintf("%d nodes, %d cores, %d GPUs", p.Nodes, p.Cores, p.GPUs)
+		f.Detail = fmt.Sprintf("nodes: %d, cores: %d, GPUs: %d", p.Nodes, p.Cores, p.GPUs)
 		if f.Problem != "" {
 			f.Fix = "run " + command + " to see why, or name another partition in the policy"
 		}
