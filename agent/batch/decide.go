@@ -3,6 +3,7 @@ package batch
 import (
 	"cmp"
 	"fmt"
+	"syscall"
 	"time"
 )
 
@@ -19,6 +20,7 @@ type Verdict struct {
 // evidence is everything that is known about a job.
 type evidence struct {
 	trusted   bool     // the batch system knows everything about the jobs that it lists
+	parallel  bool     // the job has several tasks
 	started   *Started // file of the wrapper; nil: it is not there
 	exit      *Exit    // file of the wrapper; nil: it is not there
 	status    Status   // in the queue's last answer; without a State, the job was missing there
@@ -45,6 +47,7 @@ type evidence struct {
 //	a trusted system lists the job        | as it says
 //	file exit says                        | ended that way; accounting is not needed
 //	  but by TERM or KILL                 | the queue or the accounting know who sent it
+//	  but a parallel job failed           | the queue or the accounting know whether a task was stopped
 //	the queue lists the job as alive      | as listed; a job whose wrapper has started runs
 //	the job is gone                       |
 //	  the agent wanted that               | ended for the agent's reason
@@ -115,8 +118,8 @@ const secondStart = 75
 // byExitFile returns how the wrapper says that the code ended. Outputs are complete then.
 func (e evidence) byExitFile() Verdict {
 	cause, reason := e.exit.Cause, e.exit.Problem()
-	if e.exit.mayBeStopped() {
-		known, _ := e.knownCause()
+	if e.mayBeStopped() {
+		known, knownReason := e.knownCause()
 		switch {
 		case e.cancelled && e.exit.Status == 0:
 			cause = Exited // it had ended before the cancel
@@ -124,8 +127,10 @@ func (e evidence) byExitFile() Verdict {
 			cause = e.ownCause()
 		case e.record.ExitCode == secondStart && e.exit.Status != secondStart:
 			cause = Preempted
+		case known == Exited:
+			cause = Exited
 		case known != "":
-			cause = known
+			cause, reason = known, cmp.Or(knownReason, reason)
 		case e.mayLearnCause():
 			v := e.alive()
 			v.State = Ending
@@ -144,10 +149,24 @@ func (e evidence) byExitFile() Verdict {
 	return v
 }
 
-// mayLearnCause reports whether the batch system may still say why the code got a signal. Some say that only after the
-// job has left the queue.
+// mayBeStopped reports whether the batch system may have ended the code, by the file exit. It signals one process after
+// the other, so the wrapper can report before it gets its own signal. A launcher can report the signal of a task as any
+// failure.
+func (e evidence) mayBeStopped() bool {
+	if e.exit.Cause != Exited {
+		return e.exit.Cause == Cancelled
+	}
+	signal := syscall.Signal(e.exit.Signal())
+	return signal == syscall.SIGKILL || signal == syscall.SIGTERM || e.parallel && e.exit.Status != 0
+}
+
+// mayLearnCause reports whether the batch system may still say why the code has ended. Some say that only after the job
+// has left the queue.
 func (e evidence) mayLearnCause() bool {
-	return min(e.exitFor, e.goneFor) < 3*e.queryGap && e.exitFor < e.maxMissing
+	if e.goneFor == 0 {
+		return e.exitFor < e.maxMissing
+	}
+	return min(e.exitFor, e.goneFor) < 3*e.queryGap
 }
 
 // alive returns the status of a job that has not ended.

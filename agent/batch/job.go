@@ -69,7 +69,7 @@ func (t *Tracker) newJob(spec Spec, ref Ref, onChange func()) *Job {
 	}
 	j.ref = Ref{ID: ref.ID, Name: spec.Name, Submitted: ref.Submitted}
 	j.submitted = ref.ID != ""
-	j.evidence.trusted = t.direct
+	j.evidence.trusted, j.evidence.parallel = t.direct, spec.Resources.TotalTasks() > 1
 	j.evidence.queryGap, j.evidence.fileDelay, j.evidence.maxMissing = t.cfg.QueryGap, t.cfg.FileDelay, t.cfg.MaxMissing
 	if t.direct { // what it does not list has ended
 		j.evidence.queryGap, j.evidence.fileDelay, j.evidence.maxMissing = 0, 0, 0
@@ -298,7 +298,7 @@ func (j *Job) update() (changed bool) {
 	if j.codeEnded {
 		now.Ran = 0
 	}
-	if !j.tracker.direct && j.spec.Resources.TotalTasks() > 1 { // the wrapper does not see the processes of all tasks
+	if !j.tracker.direct && j.evidence.parallel { // the wrapper does not see the processes of all tasks
 		now.Record.CPUSeconds = j.evidence.record.CPUSeconds
 	}
 

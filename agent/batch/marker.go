@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"consort/agent/jobfile"
@@ -68,13 +67,6 @@ func (e *Exit) Signal() int {
 		return e.Status - 128
 	}
 	return 0
-}
-
-// mayBeStopped reports whether the batch system may have ended the code. It signals one process after the other, so the
-// wrapper can report the end of the code before it gets its own signal.
-func (e *Exit) mayBeStopped() bool {
-	signal := syscall.Signal(e.Signal())
-	return e.Cause == Cancelled || e.Cause == Exited && (signal == syscall.SIGKILL || signal == syscall.SIGTERM)
 }
 
 // Code returns the code's exit code, or 0 if a signal ended it.

@@ -280,7 +280,7 @@ func (t *Tracker) withoutRecord() map[Ref]*Job {
 func (j *Job) isUnexplained() bool {
 	e := &j.evidence
 	return !j.verdict.Record.Ended && !j.goneSince.IsZero() && !e.record.Ended &&
-		(j.tracker.direct || e.status.Cause == "" && (e.exit == nil || e.exit.mayBeStopped()))
+		(j.tracker.direct || e.status.Cause == "" && (e.exit == nil || e.mayBeStopped()))
 }
 
 // lacksRecord reports whether the accounting is to be asked about the resources that the ended job has used. The caller

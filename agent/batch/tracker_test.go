@@ -141,19 +141,21 @@ func TestKilledCode(t *testing.T) {
 		situation string
 		status    int
 		listedFor time.Duration // as running, after the file exit
+		downFor   time.Duration // the queue does not answer after that
 		recorded  Cause         // empty: there is no accounting
 		want      Cause
 	}{
-		{"evicted", 128 + 9, 0, Preempted, Preempted},
-		{"evicted by TERM", 128 + 15, 0, Preempted, Preempted},
-		{"evicted, and the queue is late", 128 + 9, 5 * time.Minute, Preempted, Preempted},
-		{"by itself", 128 + 9, 0, Exited, Exited},
-		{"nobody knows", 128 + 9, 0, "", Exited},
+		{"evicted", 128 + 9, 0, 0, Preempted, Preempted},
+		{"evicted by TERM", 128 + 15, 0, 0, Preempted, Preempted},
+		{"evicted, and the queue is late", 128 + 9, 5 * time.Minute, 0, Preempted, Preempted},
+		{"evicted, and the queue is down", 128 + 9, 0, 11 * time.Minute, Preempted, Preempted},
+		{"by itself", 128 + 9, 0, 0, Exited, Exited},
+		{"nobody knows", 128 + 9, 0, 0, "", Exited},
 	} {
 		t.Run(c.situation, func(t *testing.T) {
-			s := &slowSystem{}
+			s := &slowSystem{sacct: time.Second}
 			if c.recorded != "" {
-				s.history = map[string]Record{"consort-j1": {Ended: true, Cause: c.recorded}}
+				s.history = map[string]Record{"consort-j1": {Ended: true, Cause: c.recorded, Reason: "why"}}
 			}
 			simulate(t, s, func(w *tracked) {
 				j := w.follow()
@@ -163,7 +165,12 @@ func TestKilledCode(t *testing.T) {
 				w.exit(j, "1", c.status, "-")
 				time.Sleep(c.listedFor)
 				s.forget()
-				if r := w.awaitEnd(j, c.want, time.Minute); c.want == Exited && r.Signal != 9 {
+				s.setDown(ErrUnavailable)
+				time.Sleep(c.downFor)
+				s.setDown(nil)
+
+				r := w.awaitEnd(j, c.want, time.Minute)
+				if c.want == Exited && r.Signal != 9 || c.want == Preempted && r.Reason != "why" {
 					w.Errorf("%+v", r)
 				}
 			})
