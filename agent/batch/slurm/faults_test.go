@@ -255,3 +255,35 @@ env -i PATH="$PATH" "$@" srun sh -c \
 		}
 	}
 }
+
+// TestGraceTime: Slurm warns the steps of a job before it preempts the job. If that ends the code, it is not at fault.
+func TestGraceTime(t *testing.T) {
+	t.Parallel()
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Cores: 8, Lines: []string{
+		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL",
+		"PartitionName=weak Nodes=ALL PriorityTier=1 GraceTime=600",
+		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
+	}})
+	s := slurm.New(slurm.Config{ConfFile: cluster.ConfFile})
+	start := func(tasks int, script string) batchtest.Tracked {
+		spec := batchtest.NewSpecWith(t, cluster.Dir, slurm.Variables, "export SLURM_CONF="+cluster.ConfFile+"; "+script)
+		spec.Resources.Tasks, spec.Placement.Partition = tasks, "weak"
+		j := batchtest.Track(t, s, spec)
+		j.Output("up")
+		return j
+	}
+	checkEnd := func(j batchtest.Tracked, want batch.Cause) {
+		t.Helper()
+		j.WaitState(batch.Ended)
+		if r := j.Verdict().Record; r.Cause != want {
+			t.Errorf("the job ended as %+v, want %s", r, want)
+		}
+	}
+
+	checkEnd(start(2, "srun echo up; exit 3"), batch.Exited)
+	signalled := start(1, `exec srun sh -c 'echo up; exec sleep 600'`)
+	failing := start(2, `srun sh -c 'echo up; exec sleep 600' || exit 1`)
+	cluster.Run("sbatch", "-p", "strong", "-c", "8", "--mem=100", "-o", "/dev/null", "--wrap", "true")
+	checkEnd(signalled, batch.Preempted)
+	checkEnd(failing, batch.Preempted)
+}

@@ -5,6 +5,7 @@
 //   - submit.go: the options of sbatch, and the meaning of its messages
 //   - array.go: job arrays and the ids of their members
 //   - parse.go: the output of squeue, sacct and sinfo
+//   - preempt.go: jobs that fail because they are about to be preempted
 //   - check.go: problems that an administrator can correct
 package slurm
 
@@ -25,7 +26,10 @@ type Config struct {
 }
 
 // System is a Slurm cluster. It implements batch.System.
-type System struct{ runner program.Runner }
+type System struct {
+	runner   program.Runner
+	failures failures
+}
 
 var (
 	_ batch.System         = (*System)(nil)
@@ -40,7 +44,7 @@ func New(cfg Config) *System {
 	if cfg.ConfFile != "" {
 		env = append(env, "SLURM_CONF="+cfg.ConfFile)
 	}
-	return &System{program.Runner{Timeout: cfg.Timeout, Env: env}}
+	return &System{runner: program.Runner{Timeout: cfg.Timeout, Env: env}}
 }
 
 // Capacity returns the partitions, the default one first.
@@ -67,12 +71,19 @@ func (s *System) partitions(ctx context.Context) ([]partition, error) {
 // Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
 // after its end, by default five.
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
-	out, err := s.runner.Query(ctx, "squeue", "--me", "--all", "--array", "--noheader", "--states=all",
-		"--format="+queueFormat)
+	out, err := s.squeue(ctx, "--states=all", "--format="+queueFormat)
 	if err != nil {
 		return nil, err
 	}
-	return parseQueue(out), nil
+	list := parseQueue(out)
+	if err := s.markPreempted(ctx, list); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func (s *System) squeue(ctx context.Context, states, format string) (string, error) {
+	return s.runner.Query(ctx, "squeue", "--me", "--all", "--array", "--noheader", states, format)
 }
 
 // maxRefs is the greatest number of jobs in one command. It keeps the load on Slurm's database low.
