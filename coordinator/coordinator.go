@@ -249,7 +249,7 @@ func (s *Server) buildServices(context.Context) error {
 
 	s.Provenance = provenance.New(provenance.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Log: s.log, State: s.state, Files: s.allFiles, Guard: guard,
-		Version: s.cfg.Version, Secret: s.secret.Key("ids of redacted nodes"),
+		Secret: s.secret.Key("ids of redacted nodes"),
 	})
 
 	routes, err := s.routes(guard)
@@ -271,8 +271,8 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.jobs = jobs.New(jobs.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
-		WallClock: s.cfg.WallClock,
-		Keys:      jobs.Keys{Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests")},
+		WallClock: s.cfg.WallClock, Version: s.cfg.Version,
+		Keys: jobs.Keys{Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests")},
 	})
 
 	leases := &lateLeases{}

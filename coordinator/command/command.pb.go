@@ -2558,6 +2558,7 @@ type CreateJob struct {
 	Notify              string                 `protobuf:"bytes,60,opt,name=notify,proto3" json:"notify,omitempty"`                  // mail, webhook: what the owner gets when the job is done; empty: nothing
 	Priority            int32                  `protobuf:"zigzag32,61,opt,name=priority,proto3" json:"priority,omitempty"`           // -10 to 10, among the jobs of its owner; greater is earlier
 	SiteChoice          *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
+	CoordinatorVersion  string                 `protobuf:"bytes,63,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that received the request; from level 3
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2730,6 +2731,13 @@ func (x *CreateJob) GetSiteChoice() *SiteChoice {
 		return x.SiteChoice
 	}
 	return nil
+}
+
+func (x *CreateJob) GetCoordinatorVersion() string {
+	if x != nil {
+		return x.CoordinatorVersion
+	}
+	return ""
 }
 
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
@@ -6705,7 +6713,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x82\x06\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xb3\x06\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -6732,7 +6740,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06notify\x18< \x01(\tR\x06notify\x12\x1a\n" +
 	"\bpriority\x18= \x01(\x11R\bpriority\x12?\n" +
 	"\vsite_choice\x18> \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
-	"siteChoice\"\xd3\x04\n" +
+	"siteChoice\x12/\n" +
+	"\x13coordinator_version\x18? \x01(\tR\x12coordinatorVersion\"\xd3\x04\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +

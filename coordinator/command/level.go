@@ -9,13 +9,18 @@ const (
 	LevelFirst = 1
 	// LevelComparisons adds the command Comparison, so that all nodes know when states differ.
 	LevelComparisons = 2
+	// LevelJobVersions adds the coordinator's version to CreateJob, so that an upgrade does not change provenance.
+	LevelJobVersions = 3
 
-	newestLevel = LevelComparisons
+	newestLevel = LevelJobVersions
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
-	if c.GetRecordComparison() != nil {
+	switch {
+	case c.GetCreateJob().GetCoordinatorVersion() != "":
+		return LevelJobVersions
+	case c.GetRecordComparison() != nil:
 		return LevelComparisons
 	}
 	return LevelFirst

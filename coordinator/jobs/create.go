@@ -168,6 +168,9 @@ func (s *Service) prepare(ctx context.Context, p auth.Principal, r CreateRequest
 	}
 	body.Label, body.Notify, body.Priority = orZero(r.Label), orZero(r.Notify), orZero(r.Priority)
 	body.SiteChoice = r.siteChoice(nil)
+	if s.cfg.State.Level() >= command.LevelJobVersions {
+		body.CoordinatorVersion = s.cfg.Version
+	}
 	if r.RunLimit != nil {
 		body.RunLimitSeconds = *r.RunLimit
 	}

@@ -31,6 +31,7 @@ var (
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
+	Level() uint32 // the feature level of the cluster
 }
 
 // Files is the content store.
@@ -60,6 +61,7 @@ type Config struct {
 	Notices     Notices
 	Hub         *watch.Hub
 	Logger      *slog.Logger
+	Version     string // of this program; it is stored with each new job
 	// WallClock is this node's clock, for ids. The times of a job are those of the leader.
 	WallClock func() time.Time
 	Keys      Keys

@@ -70,7 +70,7 @@ var allFacts = factLimits{maxMembers: math.MaxInt64, withInternal: true}
 func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits factLimits) (*prov.Job, error) {
 	job := stored.job
 	facts := &prov.Job{
-		Coordinator: prov.Program{Name: "consort", Version: s.cfg.Version},
+		Coordinator: prov.Program{Name: "consort", Version: job.Spec.GetCoordinatorVersion()},
 		Definition:  newDefinitionFacts(job.Definition, job.Digest),
 	}
 	addStatus(facts, job)

@@ -48,7 +48,6 @@ type Config struct {
 	State       State
 	Files       Files
 	Guard       *auth.Guard
-	Version     string // of this program
 	// Secret is the same on all nodes of a cluster, and secret. The ids of redacted nodes are made with it.
 	Secret []byte
 }

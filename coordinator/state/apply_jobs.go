@@ -37,7 +37,7 @@ func (t *tx) createJob(c *command.CreateJob) *command.Result {
 		return refusal
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
-		SiteChoice: c.SiteChoice}
+		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion}
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}

@@ -838,15 +838,16 @@ func (x *Failure) GetMessage() string {
 // Spec is the request of a job. It can change only in PENDING, except that references to secret values are removed at
 // the end.
 type Spec struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Parameters    []*command.Parameter   `protobuf:"bytes,1,rep,name=parameters,proto3" json:"parameters,omitempty"`
-	Inputs        []*command.Input       `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
-	Resources     *command.Resources     `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
-	Retry         *command.Retry         `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
-	Externals     []*External            `protobuf:"bytes,5,rep,name=externals,proto3" json:"externals,omitempty"` // set when the job is deleted, in place of its inputs by URL
-	SiteChoice    *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Parameters         []*command.Parameter   `protobuf:"bytes,1,rep,name=parameters,proto3" json:"parameters,omitempty"`
+	Inputs             []*command.Input       `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
+	Resources          *command.Resources     `protobuf:"bytes,3,opt,name=resources,proto3" json:"resources,omitempty"`
+	Retry              *command.Retry         `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
+	Externals          []*External            `protobuf:"bytes,5,rep,name=externals,proto3" json:"externals,omitempty"` // set when the job is deleted, in place of its inputs by URL
+	SiteChoice         *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
+	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Spec) Reset() {
@@ -919,6 +920,13 @@ func (x *Spec) GetSiteChoice() *command.SiteChoice {
 		return x.SiteChoice
 	}
 	return nil
+}
+
+func (x *Spec) GetCoordinatorVersion() string {
+	if x != nil {
+		return x.CoordinatorVersion
+	}
+	return ""
 }
 
 // External is a file that was fetched from a URL.
@@ -2990,7 +2998,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\ffailed_sites\x18I \x03(\tR\vfailedSitesJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xe1\x02\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x92\x03\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -3000,7 +3008,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05retry\x18\x04 \x01(\v2\x19.consort.command.v1.RetryR\x05retry\x128\n" +
 	"\texternals\x18\x05 \x03(\v2\x1a.consort.state.v1.ExternalR\texternals\x12?\n" +
 	"\vsite_choice\x18\x06 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
-	"siteChoice\"N\n" +
+	"siteChoice\x12/\n" +
+	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\"N\n" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
