@@ -219,30 +219,9 @@ func readyLine(scheme string, a coordinator.Addresses) string {
 // printReady prints what a person reads first, and then the line for scripts.
 func printReady(out, messages io.Writer, server *coordinator.Server, token bool) {
 	a := server.Addresses()
-	fmt.Fprint(messages, firstSteps("http://"+localAddress(a.HTTP), token))
+	fmt.Fprint(messages, firstSteps(ownCommand(), "http://"+localAddress(a.HTTP), token))
 	for _, p := range server.DefinitionErrors() {
 		fmt.Fprintf(messages, "This job definition has an error and was not published: %s\n", p)
 	}
 	fmt.Fprintln(out, readyLine("http", a))
-}
-
-// firstSteps returns what to try first. It does not contain the token, because output often ends up in logs.
-func firstSteps(base string, token bool) string {
-	login, export, header := "", "", ""
-	if token {
-		login = " Log in with the token that you gave with --token."
-		export = "  export CONSORT_TOKEN=...    # the same token\n"
-		header = ` -H "Authorization: Bearer $CONSORT_TOKEN"`
-	}
-	return fmt.Sprintf(`Open %[1]s in your browser.%[4]s
-
-Or run a code from another terminal, in the folder of the repository:
-
-%[2]s  curl -sS -D- -o/dev/null%[3]s -F series=@examples/periodogram/sunspots.csv -F PHASE=RUN %[1]s/rest/periodogram
-  bin/consort --server %[1]s job submit periodogram -f series=@examples/periodogram/sunspots.csv --wait
-  bin/consort --server %[1]s job ls
-
-Ctrl-C stops the server. Running jobs continue.
-
-`, base, export, header, login)
 }

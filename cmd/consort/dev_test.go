@@ -42,7 +42,7 @@ func TestReadyLine(t *testing.T) {
 	if want := "ready http=https://127.0.0.1:1 sftp=127.0.0.1:2 peer=192.0.2.1:3 metrics=[::1]:4"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	open, guarded := firstSteps("http://127.0.0.1:1", false), firstSteps("http://127.0.0.1:1", true)
+	open, guarded := firstSteps("consort", "http://127.0.0.1:1", false), firstSteps("consort", "http://127.0.0.1:1", true)
 	if first, _, _ := strings.Cut(open, "\n"); first != "Open http://127.0.0.1:1 in your browser." {
 		t.Errorf("a person reads first: %q", first)
 	}

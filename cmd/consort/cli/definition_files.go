@@ -58,7 +58,8 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 	}
 	defer root.Close()
 
-	names := slices.Sorted(maps.Keys(files))
+	names := slices.AppendSeq([]string{}, maps.Keys(files)) // no files are [] in JSON
+	slices.Sort(names)
 	for _, name := range names {
 		if _, err := root.Lstat(name); err == nil {
 			return fmt.Errorf("%s exists, so nothing was written; choose another folder", filepath.Join(dir, name))
@@ -74,8 +75,12 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 	if a.output == jsonFormat {
 		return a.printJSON(names)
 	}
-	_, err = fmt.Fprintln(a.Out, safeText(strings.Join(names, "\n")))
-	return err
+	for _, name := range names {
+		if _, err := fmt.Fprintln(a.Out, safeText(name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readFolder reads a definition. The error has all its problems.

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/api/request"
 	"consort/shared/definition"
+	"consort/shared/shellword"
 )
 
 // program is the request of a form for one way to send it.
@@ -96,18 +97,7 @@ func (c *call) addInput(answer *inputAnswer, in *definition.Input) {
 	}
 }
 
-var (
-	plainWord  = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
-	plainField = regexp.MustCompile(`^[A-Za-z0-9_%+:./-]*$`) // curl reads it as it is
-)
-
-// shellQuote quotes a word for a POSIX shell.
-func shellQuote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+var plainField = regexp.MustCompile(`^[A-Za-z0-9_%+:./-]*$`) // curl reads it as it is
 
 // variable returns the environment variable for a secret parameter.
 func variable(name string) string { return "MY_" + strings.ToUpper(name) }
@@ -122,14 +112,14 @@ func (c *call) curl() string {
 		case f.secret:
 			words = append(words, fmt.Sprintf(`--form-string "%s=$%s"`, f.name, variable(f.name)))
 		case f.isFile:
-			words = append(words, "-F "+shellQuote(f.name+"=@"+curlFile(f.value)))
+			words = append(words, "-F "+shellword.Quote(f.name+"=@"+curlFile(f.value)))
 		case plainField.MatchString(f.value):
-			words = append(words, "-F "+shellQuote(f.name+"="+f.value))
+			words = append(words, "-F "+shellword.Quote(f.name+"="+f.value))
 		default: // -F would give "@", "<" and ";" a meaning
-			words = append(words, "--form-string "+shellQuote(f.name+"="+f.value))
+			words = append(words, "--form-string "+shellword.Quote(f.name+"="+f.value))
 		}
 	}
-	words = append(words, "-F PHASE=RUN", shellQuote(c.server+request.EscapePath("rest", c.code)))
+	words = append(words, "-F PHASE=RUN", shellword.Quote(c.server+request.EscapePath("rest", c.code)))
 	return strings.Join(words, " \\\n  ")
 }
 
@@ -176,25 +166,25 @@ func (c *call) python() string {
 func pythonQuote(text string) string { return strconv.Quote(text) }
 
 func (c *call) commandLine() string {
-	words := []string{"consort --server " + shellQuote(c.server) + " job submit " + shellQuote(c.code)}
+	words := []string{"consort --server " + shellword.Quote(c.server) + " job submit " + shellword.Quote(c.code)}
 	for _, f := range c.fields {
 		switch {
 		case f.secret:
 			words = append(words, fmt.Sprintf(`-p "%s=$%s"`, f.name, variable(f.name)))
 		case f.isFile:
-			words = append(words, "-f "+shellQuote(f.name+"=@"+f.value))
+			words = append(words, "-f "+shellword.Quote(f.name+"=@"+f.value))
 		case f.isInput:
-			words = append(words, "-f "+shellQuote(f.name+"="+f.value))
+			words = append(words, "-f "+shellword.Quote(f.name+"="+f.value))
 		case f.name == labelField:
-			words = append(words, "--run-id "+shellQuote(f.value))
+			words = append(words, "--run-id "+shellword.Quote(f.value))
 		case f.name == notifyField:
-			words = append(words, "--notify "+shellQuote(f.value))
+			words = append(words, "--notify "+shellword.Quote(f.value))
 		case f.name == limitField:
 			words = append(words, "--duration "+f.value+"s")
 		case queueFlags[f.name] != "":
-			words = append(words, queueFlags[f.name]+shellQuote(f.value))
+			words = append(words, queueFlags[f.name]+shellword.Quote(f.value))
 		default:
-			words = append(words, "-p "+shellQuote(f.name+"="+f.value))
+			words = append(words, "-p "+shellword.Quote(f.name+"="+f.value))
 		}
 	}
 	return strings.Join(append(words, "--wait"), " \\\n  ")

@@ -1,0 +1,17 @@
+// Package shellword writes words for commands that people copy into a POSIX shell.
+package shellword
+
+import (
+	"regexp"
+	"strings"
+)
+
+var plain = regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`)
+
+// Quote returns a word as it is if a shell would read it so, and otherwise in single quotes.
+func Quote(word string) string {
+	if plain.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
