@@ -5,6 +5,8 @@
 LC_ALL=C
 PATH=/usr/bin:/bin${PATH:+:$PATH}
 umask 077
+sync=sync # the shell of a static BusyBox has its own sync, which ignores errors
+[ ! -x /bin/sync ] || sync=/bin/sync
 dir=@DIR@
 job=@JOB@
 epoch=@EPOCH@
@@ -69,8 +71,8 @@ write_exit() {
 # sync_outputs: writes the outputs, their directories, the logs and exit.new to disk. One call for the whole file system
 # is faster than one for each file. If sync does not have the option -f, it writes all file systems.
 sync_outputs() {
-	sync -f "$dir" && return
-	! sync -f /dev/null && sync
+	"$sync" -f "$dir" && return
+	! "$sync" -f /dev/null && "$sync"
 }
 
 # finish STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk before

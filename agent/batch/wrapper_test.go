@@ -314,7 +314,7 @@ func TestFolderRemovedByCode(t *testing.T) {
 // TestSyncWithoutFileSystemOption: if sync does not have the option -f, all file systems are synced.
 func TestSyncWithoutFileSystemOption(t *testing.T) {
 	defer func(text string) { wrapperText = text }(wrapperText)
-	const old = `sync() { case $1 in -*) return 1 ;; esac; echo "sync $*" >>"$dir/synced"; }`
+	const old = `sync=sync; sync() { case $1 in -*) return 1 ;; esac; echo "sync $*" >>"$dir/synced"; }`
 	wrapperText = strings.Replace(wrapperText, "\npid=\n", "\npid=\n"+old+"\n", 1)
 	shells(t, func(t *testing.T, shell []string) {
 		a := newAttempt(t, shell, "sh", "-c", "echo result >file")
