@@ -2,6 +2,9 @@ module consort
 
 go 1.26.0
 
+// Some packages of npm contain Go files.
+ignore node_modules
+
 require (
 	github.com/coreos/go-oidc/v3 v3.21.0
 	github.com/dgraph-io/badger/v4 v4.9.6

@@ -1,0 +1,10 @@
+import js from "@eslint/js";
+import globals from "globals";
+import typescript from "typescript-eslint";
+
+export default [
+  js.configs.recommended,
+  ...typescript.configs.recommended,
+  // Tests run in Node, and send functions to the browser.
+  { languageOptions: { globals: { ...globals.browser, ...globals.node } } },
+];
