@@ -1,10 +1,21 @@
-# Consort. "make run" starts everything on this machine; "make test" needs only Go and a plain Linux.
+# Consort. "make run" starts everything on this machine; "make test" needs only Go and a shell.
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X consort/shared/telemetry.version=$(VERSION)
-TOOLS   := $(CURDIR)/.cache/bin
-# The race detector needs a C compiler; a machine without one runs the tests without it.
-RACE    := $(if $(shell command -v $$(go env CC)),-race)
+TOOLS   := .cache/bin
+
+# "make install" copies the programs to $(DESTDIR)$(PREFIX)/bin. Not every shell expands PREFIX=~/x.
+PREFIX  ?= $(HOME)/.local
+BINDIR   = $(if $(filter ~/%,$(firstword $(PREFIX)/)),$(subst ~/,$(HOME)/,$(PREFIX)/),$(PREFIX)/)bin
+
+# The packages to test. Those that take longest start first.
+PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd/... ./agent/... ./...
+# Most tests wait more than they compute, so more packages run at a time than there are cores.
+TESTFLAGS = -count 1 -vet off -p $(shell echo $$(($$(getconf _NPROCESSORS_ONLN) + 2)))
+TESTRUN := $(TOOLS)/testrun
+TESTSUM := $(TOOLS)/gotestsum --format pkgname
+# The race detector needs a C compiler.
+RACE     = $(if $(shell command -v $$(go env CC)),-race)
 
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
@@ -12,9 +23,9 @@ SEED    ?= $(shell date +%s)
 SOAKTIME ?= 30m
 
 export CGO_ENABLED ?= 0
-export PATH := $(PATH):$(TOOLS)
+export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 
-.PHONY: run build s3-server test soak soak-cluster mutants lint generate bench fuzz clean
+.PHONY: run build install uninstall s3-server test test-all soak soak-cluster mutants lint generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -22,32 +33,48 @@ run: build ## build, then coordinator, content store and one local site on loopb
 build: ## bin/consort and bin/consort-agent, static
 	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
-test: $(TOOLS)/gotestsum ## all tests with the race detector; the output ends with a summary
-	CGO_ENABLED=$(if $(RACE),1,0) $(TOOLS)/gotestsum --format pkgname --hide-summary=skipped -- $(RACE) -timeout 60m ./...
+install: build ## both programs into PREFIX/bin
+	install -d "$(DESTDIR)$(BINDIR)"
+	install -m 755 bin/consort bin/consort-agent "$(DESTDIR)$(BINDIR)"
+	@case ":$$PATH:" in *":$(BINDIR):"*) ;; *) echo 'Add the folder to your PATH: export PATH="$(BINDIR):$$PATH"' ;; esac
 
-s3-server: ## versitygw, which the tests of the object store need; four minutes
-	GOBIN=$(TOOLS) go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
+uninstall:
+	rm -f "$(DESTDIR)$(BINDIR)/consort" "$(DESTDIR)$(BINDIR)/consort-agent"
+
+test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
+	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
+		-short $(TESTFLAGS) $(ARGS) $(PKG)
+
+test-all: $(TESTRUN) $(TOOLS)/gotestsum ## all tests, with the race detector; those that are skipped say what they need
+	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
+	@CGO_ENABLED=$(if $(RACE),1,0) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json -- \
+		$(RACE) -timeout 60m -parallel 4 $(TESTFLAGS) $(ARGS) $(PKG)
+
+s3-server: ## versitygw, which the tests of the object store need
+	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; over an hour
-	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
-	CGO_ENABLED=0 $(TOOLS)/gotestsum --format pkgname -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
-	CGO_ENABLED=0 go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
-	CGO_ENABLED=0 go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
-	CGO_ENABLED=0 go test -v -timeout 1h -run TestFaults ./cmd/consort/worldtest -soak -seed $(SEED)
+	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
+	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestFaults ./cmd/consort/worldtest -soak -seed $(SEED)
 
-soak-cluster: ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
-	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
+soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
+	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 $(TESTRUN) go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
 
-mutants: ## ten deliberate mistakes, each of which a test must catch; needs root
-	scripts/mutants/run $(ARGS)
+mutants: $(TESTRUN) ## ten deliberate mistakes, each of which a test must catch; needs root
+	$(TESTRUN) scripts/mutants/run $(ARGS)
 
-lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## gofmt, vet, staticcheck, unreachable code, generated code that is out of date
+lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
 	@files=$$(git ls-files '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	go vet ./...
 	go vet -tags failpoint ./...
 	$(TOOLS)/staticcheck ./...
 	@dead=$$($(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
 	scripts/generate --check
+	scripts/lint/install
+	scripts/lint/run
 
 generate: ## Go code of the protobuf files, which needs protoc, and the script of the web pages
 	scripts/generate
@@ -58,9 +85,11 @@ bench: ## the table of docs/benchmarks.md, measured on this machine
 fuzz: ## every fuzz target for FUZZTIME (default 10s)
 	scripts/fuzz $(FUZZTIME)
 
+$(TESTRUN): $(wildcard scripts/testrun/*.go)
+	go build -o $@ ./scripts/testrun
+
 $(TOOLS)/%: scripts/tools/go.mod scripts/tools/go.sum
-	@mkdir -p $(TOOLS)
-	go build -C scripts/tools -o $@ $$(go list -C scripts/tools tool | grep '/$*$$')
+	go build -C scripts/tools -o ../../$@ $$(go list -C scripts/tools tool | grep '/$*$$')
 
 clean:
 	rm -rf bin .cache

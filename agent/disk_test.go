@@ -17,9 +17,7 @@ import (
 // TestNoMoreFiles: the disk has space, but no room for another file, as with a quota. The site gets one job, and no
 // more until there is room.
 func TestNoMoreFiles(t *testing.T) {
-	if os.Getuid() != 0 {
-		testenv.Skip(t, "needs root to mount a small disk")
-	}
+	testenv.NeedRoot(t, "to mount a small disk")
 	w := newWorld(t)
 	w.cfg.Work = t.TempDir()
 	if err := syscall.Mount("tmpfs", w.cfg.Work, "tmpfs", 0, "nr_inodes=100"); err != nil {

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
 
 // queue is the batch system of a simulated site. It runs as many jobs as it has slots, and the others wait in order.
@@ -197,6 +198,7 @@ func (a *agent) until(at time.Time) {
 // agent's host restarts, the agent loses its journal, and a clock is wrong for a while. Each job must end normally,
 // and its code must run once.
 func TestDay(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		dir := t.TempDir()
 		var ahead atomic.Int64

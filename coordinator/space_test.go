@@ -19,6 +19,7 @@ import (
 // smallDisk mounts a small file system in memory for the test. This needs root.
 func smallDisk(t *testing.T, options string) string {
 	t.Helper()
+	testenv.NeedRoot(t, "to mount a small disk")
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
 		testenv.Skip(t, fmt.Sprintf("needs the right to mount a small file system: %v", err))

@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/shared/testenv"
 	"consort/shared/uws"
 )
 
@@ -68,6 +69,7 @@ func wantResult(t *testing.T, n *coordtest.Node, job, when string) {
 // TestWrongClockDeletesNothing starts twice with a clock that is weeks ahead. No result may be deleted before its
 // time, and it must be deleted then.
 func TestWrongClockDeletesNothing(t *testing.T) {
+	testenv.Slow(t)
 	coordtest.FakeTime(t, func(t *testing.T) {
 		dir := t.TempDir()
 		n := startSimulated(t, dir)

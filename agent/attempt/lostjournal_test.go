@@ -35,9 +35,7 @@ func TestWorkFolderID(t *testing.T) {
 
 // TestWorkFolderOnFullDisk: an agent can start while the disk is full.
 func TestWorkFolderOnFullDisk(t *testing.T) {
-	if os.Getuid() != 0 {
-		testenv.Skip(t, "needs root to mount a small disk")
-	}
+	testenv.NeedRoot(t, "to mount a small disk")
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "nr_inodes=2"); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"consort/agent/agenttest"
 	"consort/agent/doctor"
 	"consort/agent/status"
+	"consort/shared/testenv"
 )
 
 // runCommandLine runs the program and returns its standard output and exit status.
@@ -48,7 +49,7 @@ func waitFor(t *testing.T, what string, done func() bool) {
 
 // TestAdministrator uses the commands of an administrator next to a running agent.
 func TestAdministrator(t *testing.T) {
-	program := buildAgent(t, "")
+	program := testenv.Build{}.Programs(t).Agent
 	c := agenttest.New(t)
 	config := enrolSite(t, program, c.URL)
 	examineSite(t, program, config)
@@ -157,7 +158,7 @@ func checkDrain(t *testing.T, program, config string, c *agenttest.Coordinator) 
 
 // TestDoctorFindsProblems checks the advice for problems that administrators have.
 func TestDoctorFindsProblems(t *testing.T) {
-	program := buildAgent(t, "")
+	program := testenv.Build{}.Programs(t).Agent
 	t.Setenv("PATH", t.TempDir()) // without the commands of a batch system
 	out, exit := runCommandLine(t, program, "doctor", "--config", filepath.Join(t.TempDir(), "agent.toml"),
 		"--server", "http://127.0.0.1:1")
@@ -168,7 +169,7 @@ func TestDoctorFindsProblems(t *testing.T) {
 
 // TestAllow allows a code, and runs it.
 func TestAllow(t *testing.T) {
-	program := buildAgent(t, "")
+	program := testenv.Build{}.Programs(t).Agent
 	c := agenttest.New(t)
 	config := enrolSite(t, program, c.URL)
 	policy := filepath.Join(filepath.Dir(config), "policy.toml")
@@ -200,7 +201,7 @@ func TestAllow(t *testing.T) {
 
 // TestAllowForOwner checks the advice if the policy belongs to another account.
 func TestAllowForOwner(t *testing.T) {
-	program := buildAgent(t, "")
+	program := testenv.Build{}.Programs(t).CopyTo(t, t.TempDir()).Agent
 	config := enrolSite(t, program, agenttest.New(t).URL)
 	policy := filepath.Join(t.TempDir(), "policy.toml")
 	text, err := os.ReadFile(config)
@@ -212,6 +213,7 @@ func TestAllowForOwner(t *testing.T) {
 		os.Chmod(filepath.Dir(policy), 0o555)); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = os.Chmod(filepath.Dir(policy), 0o700) }) // or only root could remove the policy
 
 	cmd := exec.CommandContext(t.Context(), program, "allow", "code", "--config", config, "--yes")
 	if os.Getuid() == 0 { // root may change every file

@@ -18,19 +18,8 @@ import (
 	"consort/agent"
 	"consort/agent/agenttest"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 )
-
-// buildAgent builds consort-agent and returns its path.
-func buildAgent(t *testing.T, environment string, flags ...string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "consort-agent")
-	cmd := exec.Command("go", append(append([]string{"build", "-o", path}, flags...), ".")...)
-	cmd.Env = append(os.Environ(), environment)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return path
-}
 
 // process is a running agent.
 type process struct {
@@ -121,7 +110,7 @@ func enrolSite(t *testing.T, program, server string) (config string) {
 // TestKillMatrix kills the agent at each failpoint and starts it again. Every job must complete, and its code must be
 // started only once.
 func TestKillMatrix(t *testing.T) {
-	program := buildAgent(t, "", "-tags", "failpoint")
+	program := testenv.Build{Tags: "failpoint"}.Programs(t).Agent
 	for _, point := range []string{
 		"agent-after-journal-before-submit", "local-before-start", "local-after-start", "agent-after-submit-before-record",
 		"agent-after-started", "agent-after-exit-file", "staging-mid-upload", "agent-before-seal",
@@ -152,7 +141,7 @@ func TestKillMatrix(t *testing.T) {
 
 // TestSmall limits the size and the memory of the agent, because it runs on login nodes.
 func TestSmall(t *testing.T) {
-	program := buildAgent(t, "CGO_ENABLED=0", "-ldflags", "-s -w -X consort/shared/telemetry.version=1.2.3")
+	program := testenv.Build{}.Programs(t).Agent
 	info, err := os.Stat(program)
 	if err != nil {
 		t.Fatal(err)
@@ -160,7 +149,7 @@ func TestSmall(t *testing.T) {
 	if info.Size() > 20<<20 {
 		t.Errorf("the program has %d bytes; the limit is 20 MiB", info.Size())
 	}
-	if out, err := exec.Command(program, "version").Output(); err != nil || string(out) != "consort-agent 1.2.3\n" {
+	if out, err := exec.Command(program, "version").Output(); err != nil || string(out) != "consort-agent test\n" {
 		t.Errorf("version: %q, %v", out, err)
 	}
 	c := agenttest.New(t)
@@ -228,7 +217,7 @@ func TestCommandLine(t *testing.T) {
 // TestFencedHasItsOwnStatus checks the exit status of an agent that was replaced by another one. Service managers must
 // not restart it, but do so after other errors.
 func TestFencedHasItsOwnStatus(t *testing.T) {
-	program := buildAgent(t, "")
+	program := testenv.Build{}.Programs(t).Agent
 	config := enrolSite(t, program, agenttest.New(t).URL)
 	stale := agenttest.Answering(t, http.StatusConflict,
 		siteapi.Error{Code: siteapi.CodeStale, Message: "a newer agent polls"})

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,12 +22,10 @@ import (
 // that its user reads, that its code ran once, and that there was one batch job, which has ended.
 func TestSlurm(t *testing.T) {
 	w := &slurmWorld{}
-	var wg sync.WaitGroup
-	wg.Go(func() { w.program = buildAgent(t, "", "-tags", "failpoint") })
 	w.cluster = slurmtest.Start(t, slurmtest.Options{Nodes: 6, Cores: 16, Lines: []string{
 		"MessageTimeout=4", "MinJobAge=900", "SlurmdTimeout=10", "MaxArraySize=5",
 	}})
-	wg.Wait()
+	w.program = testenv.Build{Tags: "failpoint"}.Programs(t).Agent
 
 	s := w.newSite(t)
 	s.start("")
@@ -253,9 +250,7 @@ func (w *slurmWorld) testLoginNode(t *testing.T) {
 // testFullDisk fills the disk of the work folder for a while. Meanwhile one job ends, one starts, and one is prepared.
 func (w *slurmWorld) testFullDisk(t *testing.T) {
 	s := w.newSite(t, `options = ["--begin=now+300"]`)
-	if os.Getuid() != 0 {
-		testenv.Skip(t, "needs root to mount a small disk")
-	}
+	testenv.NeedRoot(t, "to mount a small disk")
 	if err := errors.Join(os.Mkdir(s.work, 0o755), syscall.Mount("tmpfs", s.work, "tmpfs", 0, "size=4m")); err != nil {
 		t.Fatal(err)
 	}
@@ -431,7 +426,8 @@ func (j *slurmJob) killProcesses() {
 // TestSlurmForgets kills the controller right after a submit. The job is submitted again, but only once.
 func TestSlurmForgets(t *testing.T) {
 	w := &slurmWorld{
-		program: buildAgent(t, "", "-tags", "failpoint"), cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1}),
+		cluster: slurmtest.Start(t, slurmtest.Options{Nodes: 1}),
+		program: testenv.Build{Tags: "failpoint"}.Programs(t).Agent,
 	}
 	s := w.newSite(t, `options = ["--begin=now+1hour"]`)
 	s.start("")

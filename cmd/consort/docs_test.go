@@ -74,15 +74,21 @@ func snippets(t *testing.T, page string) []snippet {
 
 // TestReadmeWorks runs the shell blocks of the README and of the tour with the real program.
 func TestReadmeWorks(t *testing.T) {
-	testenv.Need(t, "sh", "curl", "awk", python)
-	if out, err := exec.Command(python, "-c", "import requests, astropy, pyvo").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-pyvo and python3-requests: "+string(out))
-	}
+	needReadmeClients(t)
 	dev := startDev(t)
 	for _, page := range []string{"README.md", "docs/tour.md"} {
 		t.Run(page, func(t *testing.T) { runSnippets(t, dev, page) })
 	}
 	checkMetricNames(t, dev)
+}
+
+// needReadmeClients skips a test unless the blocks of the README can run.
+func needReadmeClients(t *testing.T) {
+	t.Helper()
+	testenv.Need(t, "sh", "curl", "awk", python)
+	if out, err := exec.Command(python, "-c", "import requests, astropy, pyvo").CombinedOutput(); err != nil {
+		testenv.Skip(t, "needs python3-pyvo and python3-requests: "+string(out))
+	}
 }
 
 // runSnippets pastes all blocks of a page at once into one shell, and compares the output of each.
@@ -123,10 +129,7 @@ var readyPattern = regexp.MustCompile(`^ready http=(\S+) sftp=(\S+) peer=\S+ met
 func startDev(t *testing.T, flags ...string) *devServer {
 	t.Helper()
 	d := &devServer{dir: t.TempDir()}
-	program := filepath.Join(d.dir, "consort")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	program := testenv.Build{}.Programs(t).Consort
 	examples, err := filepath.Abs(filepath.Join(repository, "examples"))
 	if err != nil {
 		t.Fatal(err)

@@ -90,14 +90,12 @@ type installation struct {
 }
 
 func newInstallation(t *testing.T) *installation {
-	n := &installation{t: t, program: filepath.Join(t.TempDir(), "consort"), dir: t.TempDir()}
+	testenv.NeedRoot(t, "to mount a small disk")
+	n := &installation{t: t, program: testenv.Build{}.Programs(t).Consort, dir: t.TempDir()}
 	if err := syscall.Mount("tmpfs", n.dir, "tmpfs", 0, "size=200m"); err != nil {
 		testenv.Skip(t, fmt.Sprintf("needs the right to mount a small file system: %v", err))
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(n.dir, syscall.MNT_DETACH) })
-	if out, err := exec.Command("go", "build", "-o", n.program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
 	writeOwn(t, filepath.Join(n.dir, "c.toml"),
 		"data = 'data'\nhttp = '127.0.0.1:0'\nsftp = '127.0.0.1:0'\nexamples = true\nanonymous = true\n")
 	return n

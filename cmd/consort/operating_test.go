@@ -152,7 +152,8 @@ func newOperator(t *testing.T) *operator {
 	testenv.Need(t, "haproxy", "openssl", "curl", "setpriv", "runuser", "useradd", "systemd-analyze")
 	names := []string{"a", "b", "c", "d", "proxy", "you"}
 	hosts, dir := testenv.NewHosts(t, len(names)), t.TempDir()
-	prepare := `go build -o $0 . ../consort-agent && cp testdata/systemctl $0 &&
+	testenv.Build{}.Programs(t).CopyTo(t, dir)
+	prepare := `cp testdata/systemctl $0 &&
 		openssl req ` + newKey + ` -keyout $0/ca.key -out $0/ca.pem -subj /CN=authority`
 	if out, err := exec.Command("sh", "-c", prepare, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -60,9 +60,7 @@ type testCoordinator struct{ dir, url string }
 func startCoordinator(t *testing.T) *testCoordinator {
 	t.Helper()
 	c := &testCoordinator{dir: openDir(t, os.Getuid())}
-	if out, err := exec.Command("go", "build", "-o", c.dir, ".", "../consort-agent").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	testenv.Build{}.Programs(t).CopyTo(t, c.dir)
 	config := filepath.Join(c.dir, "coordinator.toml")
 	writeOwn(t, config, fmt.Sprintf(`data = "data"
 http = "127.0.0.1:0"

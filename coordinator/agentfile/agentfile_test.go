@@ -6,28 +6,17 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
-// build builds the real program and returns its path.
-func build(t *testing.T, version string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), Name)
-	cmd := exec.Command("go", "build", "-o", path, "-ldflags", "-X consort/shared/telemetry.version="+version,
-		"consort/cmd/consort-agent")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return path
-}
-
 func TestOffersOwnVersion(t *testing.T) {
-	path := build(t, "1.2.3")
-	f := NewFinder(path, "1.2.3")
+	path := testenv.Build{}.Programs(t).CopyTo(t, t.TempDir()).Agent
+	f := NewFinder(path, testenv.Version)
 	file, program, err := f.Open(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -43,12 +32,12 @@ func TestOffersOwnVersion(t *testing.T) {
 	}
 
 	if _, err := NewFinder(path, "1.2.4").Find(t.Context()); !errors.Is(err, ErrNone) ||
-		!strings.Contains(err.Error(), `has version "1.2.3" instead of "1.2.4"`) {
+		!strings.Contains(err.Error(), `has version "test" instead of "1.2.4"`) {
 		t.Errorf("another version: %v", err)
 	}
 
 	// An upgrade replaces the file while the coordinator runs.
-	script := []byte("#!/bin/sh\necho consort-agent 1.2.3\n")
+	script := []byte("#!/bin/sh\necho consort-agent test\n")
 	if err := errors.Join(os.Remove(path), os.WriteFile(path, script, 0o700)); err != nil {
 		t.Fatal(err)
 	}

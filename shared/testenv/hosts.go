@@ -23,10 +23,8 @@ type Hosts struct {
 // NewHosts starts n hosts and stops them at the end of the test. It needs root.
 func NewHosts(t testing.TB, n int) *Hosts {
 	t.Helper()
+	NeedRoot(t, "to create hosts and disks")
 	Need(t, "python3", "ip", "nft", "iptables", "strace", "mkfs.ext4", "losetup")
-	if os.Getuid() != 0 {
-		Skip(t, "needs root to create hosts and disks")
-	}
 	h := &Hosts{t: t, dir: filepath.Join(t.TempDir(), "hosts")}
 	t.Cleanup(func() { h.Run("down") })
 	h.Run("up", fmt.Sprint(n))
@@ -52,9 +50,8 @@ func (h *Hosts) Run(args ...string) string {
 
 // Command returns a command of scripts/faults/hosts that has not been started, such as exec.
 func (h *Hosts) Command(args ...string) *exec.Cmd {
-	_, file, _, _ := runtime.Caller(0)
 	words := append([]string{"HOSTS_STATE=" + h.dir, "HOSTS_PREFIX=" + prefix(), "python3",
-		filepath.Join(filepath.Dir(file), "../../scripts/faults/hosts")}, args...)
+		RepositoryPath("scripts/faults/hosts")}, args...)
 	return exec.Command("env", words...)
 }
 

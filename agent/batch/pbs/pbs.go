@@ -1,8 +1,8 @@
 // Package pbs runs jobs in OpenPBS and PBS Professional, by their commands qsub, qstat, qselect, qdel and pbsnodes. It
 // reads their text output, because some versions print JSON that is not valid.
 //
-// No real PBS was tried. Submit, list and cancel are tested with Slurm's PBS commands, and the rest with samples that
-// were written by hand.
+// No real PBS was tried. Submit, list and cancel are tested with Slurm's PBS commands, and the rest with invented
+// samples.
 //
 //   - pbs.go: what the agent needs for each job
 //   - submit.go: the options of qsub, and the meaning of its messages

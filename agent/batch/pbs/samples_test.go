@@ -14,7 +14,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-// useSamples replaces the commands by a script that prints the files in testdata. They were written by hand in the
+// useSamples replaces the commands by a script that prints the files in testdata. They are invented, in the
 // documented format of PBS; no real PBS has printed them.
 func useSamples(t *testing.T) *System {
 	const script = `#!/bin/sh

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -56,8 +55,8 @@ type Site struct {
 func Start(t testing.TB, system System, o Options) *Site {
 	t.Helper()
 	testenv.Need(t, system.Program)
-	if system.NeedsRoot && os.Getuid() != 0 {
-		testenv.Skip(t, "needs root to start "+system.Name)
+	if system.NeedsRoot {
+		testenv.NeedRoot(t, "to start "+system.Name)
 	}
 	dir, err := os.MkdirTemp("", system.Name) // t.TempDir is too long for the name of a socket
 	if err != nil {
@@ -106,10 +105,7 @@ func newNetwork(t testing.TB) []string {
 	return []string{"nsenter", network}
 }
 
-func script(name string) string {
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "../../../scripts/sites", name)
-}
+func script(name string) string { return testenv.RepositoryPath("scripts/sites/" + name) }
 
 // portsOfSite is how many ports a script may use.
 const portsOfSite = 40
@@ -119,7 +115,7 @@ const portsOfSite = 40
 func reservePorts(t testing.TB) int {
 	t.Helper()
 	for port := 20000; port < 32000; port += portsOfSite {
-		lock, err := os.OpenFile(filepath.Join(os.TempDir(), fmt.Sprintf("sitetest-%d-%d", os.Getuid(), port)),
+		lock, err := os.OpenFile(fmt.Sprintf("/tmp/sitetest-%d-%d", os.Getuid(), port), // each run has its own TMPDIR
 			os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
 			t.Fatal(err)

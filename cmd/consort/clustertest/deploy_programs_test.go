@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -26,28 +25,9 @@ var (
 	previous = release{version: "v1.0.0", tags: "previous"} // knows one feature level less
 )
 
-// programDir has the programs, which are built once for all tests.
-var programDir string
-
 // program returns the path of a consort whose clock can be moved.
 func (r release) program(t *testing.T) string {
-	if programDir == "" {
-		dir, err := os.MkdirTemp("", "consort-clustertest-")
-		must(t, err)
-		programDir = dir
-	}
-	path := filepath.Join(programDir, r.version, "consort")
-	if _, err := os.Stat(path); err == nil {
-		return path
-	}
-	cmd := exec.Command("../../../scripts/faults/goclock", "build", "-tags", "failpoint,"+r.tags, "-o", path,
-		"-gcflags", "all=-dwarf=false", // faster: with another package time, all packages are compiled again
-		"-ldflags", "-s -w -X consort/shared/telemetry.version="+r.version, "consort/cmd/consort")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build consort %s: %v\n%s", r.version, err, out)
-	}
-	return path
+	return testenv.Build{Version: r.version, Tags: "failpoint," + r.tags, MovableClock: true}.Programs(t).Consort
 }
 
 // programs runs each node as a program, on a host with its own network, disk and clock. A process has only one set of

@@ -3,7 +3,6 @@ package clustertest
 import (
 	"context"
 	"flag"
-	"os"
 	"testing"
 	"time"
 
@@ -23,10 +22,7 @@ var (
 const waitLimit = 2 * time.Minute
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, append(coordtest.KnownLeaks(), goleak.Cleanup(func(code int) {
-		_ = os.RemoveAll(programDir)
-		os.Exit(code)
-	}))...)
+	goleak.VerifyTestMain(m, coordtest.KnownLeaks()...)
 }
 
 // pause limits the rate of a loop. It returns false if ctx has ended.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"consort/shared/testenv"
 )
 
 // setup is a deployment with a number of nodes.
@@ -30,6 +32,7 @@ func (s setup) newLoad(t *testing.T) *load {
 // TestHistories causes each kind of fault at the leader. With -soak, order and nodes are random, and it begins new
 // rounds until the time is over.
 func TestHistories(t *testing.T) {
+	testenv.Slow(t)
 	total := newSummary()
 	end := time.Now().Add(*duration)
 	for round := *seed; !t.Failed(); round++ {

@@ -23,6 +23,7 @@ const browserLimit = 5 * time.Minute
 
 // TestBrowser does in Chromium what users do on the web pages. The plays are in scripts/browser.
 func TestBrowser(t *testing.T) {
+	t.Parallel()
 	node := testenv.Need(t, "node", "chromium")[0]
 	folder, err := filepath.Abs("../../../scripts/browser")
 	if err != nil {

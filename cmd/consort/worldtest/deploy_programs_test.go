@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"consort/coordinator/auth"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -37,9 +38,8 @@ func newDev(t *testing.T, failpoint string, more ...string) *dev {
 
 func (d *dev) launch(t testing.TB, failpoint string) {
 	t.Helper()
-	consort, _ := programs(t)
-	argv := []string{consort, "dev", "--data", filepath.Join(d.dir, "data"), "--http", d.http, "--sftp", d.sftp,
-		"--log-level", "debug", "--publish"}
+	argv := []string{programs(t).Consort, "dev", "--data", filepath.Join(d.dir, "data"), "--http", d.http,
+		"--sftp", d.sftp, "--log-level", "debug", "--publish"}
 	for _, folder := range append([]string{d.definitions}, d.more...) {
 		argv = append(argv, "--definitions", folder)
 	}
@@ -67,6 +67,7 @@ const (
 // standalone is a world that runs as two programs: "consort coordinator" and "consort-agent".
 type standalone struct {
 	*world
+	programs           testenv.Programs
 	http, sftp         string
 	config             string   // more lines for coordinator.toml
 	enter              []string // beginning of the coordinator's command line, to run it in another network
@@ -79,7 +80,8 @@ type standalone struct {
 func newStandalone(t *testing.T, coordinatorPoint, agentPoint string, config ...string) *standalone {
 	t.Helper()
 	s := &standalone{
-		world: newWorld(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0", config: strings.Join(config, "\n"),
+		world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0",
+		config: strings.Join(config, "\n"),
 	}
 	s.token = aliceToken
 	s.world.start = func(t testing.TB) {
@@ -97,9 +99,8 @@ func newStandalone(t *testing.T, coordinatorPoint, agentPoint string, config ...
 	return s
 }
 
-func (s *standalone) startCoordinator(t testing.TB, failpoint string) {
+func (s *standalone) startCoordinator(t testing.TB, failpoint string, flags ...string) {
 	t.Helper()
-	consort, _ := programs(t)
 	config := filepath.Join(s.dir, "coordinator.toml")
 	writeFile(t, config, fmt.Sprintf(`data = "coordinator"
 http = %q
@@ -120,8 +121,8 @@ name = "operator"
 sha256 = %q
 operator = true
 `, s.http, s.sftp, s.config, auth.HashToken(aliceToken), auth.HashToken(bobToken), auth.HashToken(operatorToken)))
-	s.coordinator = launch(t, failpoint,
-		append(slices.Clone(s.enter), consort, "coordinator", "--config", config, "--log-level", "debug")...)
+	argv := []string{s.programs.Consort, "coordinator", "--config", config, "--log-level", "debug"}
+	s.coordinator = launch(t, failpoint, slices.Concat(s.enter, argv, flags)...)
 	s.coordinator.name = "coordinator"
 	s.earlier = append(s.earlier, s.coordinator)
 	ready := s.coordinator.waitReady()
@@ -146,12 +147,10 @@ func (s *standalone) enrol(t testing.TB) {
 	if err != nil {
 		t.Fatalf("add the site: %v", err)
 	}
-	_, program := programs(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, "enroll", "--server", s.url, "--token-file", "-", "--batch", "local",
-		"--dir", s.agentDir(),
-		"--slots", fmt.Sprint(slots))
+	cmd := exec.CommandContext(ctx, s.programs.Agent, "enroll", "--server", s.url, "--token-file", "-",
+		"--batch", "local", "--dir", s.agentDir(), "--slots", fmt.Sprint(slots))
 	cmd.Stdin = strings.NewReader(invitation.Token + "\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("enroll: %v\n%s", err, out)
@@ -171,8 +170,7 @@ func (s *standalone) enrol(t testing.TB) {
 
 func (s *standalone) startAgent(t testing.TB, failpoint string) {
 	t.Helper()
-	_, program := programs(t)
-	s.agent = launch(t, failpoint, program, "run", "--config", filepath.Join(s.agentDir(), "agent.toml"),
+	s.agent = launch(t, failpoint, s.programs.Agent, "run", "--config", filepath.Join(s.agentDir(), "agent.toml"),
 		"--log-level", "debug")
 	s.earlier = append(s.earlier, s.agent)
 }

@@ -96,9 +96,8 @@ func newFederation(t *testing.T) *federation {
 // share lets the account of the sites run the agent and write to the folder of the world.
 func (s *federation) share(t *testing.T) {
 	t.Helper()
-	_, program := programs(t)
-	err := errors.Join(os.Chmod(program, 0o755), os.Chmod(filepath.Dir(program), 0o755),
-		os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o777|os.ModeSticky))
+	s.programs = programs(t).CopyTo(t, s.dir)
+	err := errors.Join(os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o777|os.ModeSticky))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,8 +139,7 @@ func (s *federation) enrolSite(t *testing.T, site *batchSite) {
 		t.Fatalf("add the site: %v", err)
 	}
 
-	_, program := programs(t)
-	words := append(site.cluster.EnterAsAccount(), program, "enroll", "--server", s.url, "--token-file", "-",
+	words := append(site.cluster.EnterAsAccount(), s.programs.Agent, "enroll", "--server", s.url, "--token-file", "-",
 		"--batch", site.system.Name, "--slots", "24", "--dir", site.dir)
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	cmd.Stdin = strings.NewReader(invitation.Token + "\n")
@@ -168,9 +166,8 @@ func (site *batchSite) configFile() string { return filepath.Join(site.dir, "age
 
 func (s *federation) startSiteAgent(t testing.TB, site *batchSite) {
 	t.Helper()
-	_, program := programs(t)
 	site.agent = launch(t, "", slices.Concat(site.cluster.EnterAsAccount(), []string{
-		program, "run", "--config", site.configFile(), "--log-level", "debug",
+		s.programs.Agent, "run", "--config", site.configFile(), "--log-level", "debug",
 	})...)
 	site.agent.name = "agent of " + site.name
 	s.earlier = append(s.earlier, site.agent)

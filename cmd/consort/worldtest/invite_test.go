@@ -17,7 +17,7 @@ import (
 // newCoordinator returns a standalone world without a site.
 func newCoordinator(t *testing.T) *standalone {
 	t.Helper()
-	s := &standalone{world: newWorld(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0"}
+	s := &standalone{world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0"}
 	s.startCoordinator(t, "")
 	return s
 }
@@ -25,8 +25,7 @@ func newCoordinator(t *testing.T) *standalone {
 // invite runs "consort site add" and returns its standard output.
 func (s *standalone) invite(t *testing.T, site string) string {
 	t.Helper()
-	consort, _ := programs(t)
-	cmd := exec.Command(consort, "site", "add", site)
+	cmd := exec.Command(s.programs.Consort, "site", "add", site)
 	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+operatorToken)
 	cmd.Stderr = t.Output()
 	out, err := cmd.Output()

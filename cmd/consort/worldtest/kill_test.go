@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -59,6 +60,7 @@ const (
 // TestKillMatrix kills a program at each failpoint and starts it again. No acknowledged change may be lost. The job
 // must complete with correct outputs, and its code must be started only once.
 func TestKillMatrix(t *testing.T) {
+	testenv.Slow(t)
 	for _, point := range agentPoints {
 		t.Run("agent/"+point, func(t *testing.T) {
 			t.Parallel()

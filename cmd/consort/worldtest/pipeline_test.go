@@ -59,14 +59,14 @@ func (r pipelineRun) all() []userapi.Ref {
 // consort runs a consort command and returns its output. The exit status must be status.
 func (u *user) consort(status int, argv ...string) string {
 	u.Helper()
-	program, _ := programs(u)
+	program := programs(u).Consort
 	return u.command(status, append([]string{program}, argv...)...)
 }
 
 // command runs a program with CONSORT and CONSORT_SERVER in its environment. The exit status must be status.
 func (u *user) command(status int, argv ...string) string {
 	u.Helper()
-	program, _ := programs(u)
+	program := programs(u).Consort
 	ctx, cancel := context.WithTimeout(u.Context(), waitLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)

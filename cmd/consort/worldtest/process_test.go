@@ -199,7 +199,12 @@ func peakMemory(t testing.TB, pid int) int64 {
 // eventually waits until condition returns nil.
 func eventually(t testing.TB, what string, condition func() error) {
 	t.Helper()
-	deadline := time.Now().Add(waitLimit)
+	eventuallyWithin(t, waitLimit, what, condition)
+}
+
+func eventuallyWithin(t testing.TB, limit time.Duration, what string, condition func() error) {
+	t.Helper()
+	deadline := time.Now().Add(limit)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -208,7 +213,7 @@ func eventually(t testing.TB, what string, condition func() error) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("waited %v until %s: %v", waitLimit, what, err)
+			t.Fatalf("waited %v until %s: %v", limit, what, err)
 		}
 		<-tick.C
 	}

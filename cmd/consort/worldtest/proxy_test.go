@@ -30,14 +30,14 @@ const hiddenHost = "coordinator.test"
 // TestProxy runs a site that can reach the coordinator only through tinyproxy. The coordinator has a certificate of a
 // private authority, and the first of the configured addresses does not work.
 func TestProxy(t *testing.T) {
-	s := &standalone{world: newWorld(t), http: "127.0.0.1:0", sftp: freeAddress(t)}
+	s := &standalone{world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: freeAddress(t, "127.0.0.1")}
 	s.token = aliceToken
 	ca := s.useTLS(t)
 	s.startCoordinator(t, "")
 	server := "https://" + hiddenHost + s.url[strings.LastIndex(s.url, ":"):]
 
 	proxy, log := startProxy(t, s.dir)
-	_, program := programs(t)
+	program := s.programs.Agent
 	command := func(args ...string) []string {
 		return append([]string{"env", "HTTPS_PROXY=" + proxy, "https_proxy=", "NO_PROXY=", "no_proxy=", program}, args...)
 	}
@@ -79,9 +79,9 @@ func TestProxy(t *testing.T) {
 	}
 }
 
-func freeAddress(t *testing.T) string {
+func freeAddress(t *testing.T, host string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func writeCertificate(t *testing.T, certFile, keyFile string) {
 func startProxy(t *testing.T, dir string) (address, log string) {
 	t.Helper()
 	paths := testenv.Need(t, "tinyproxy", "bwrap")
-	host, port, err := net.SplitHostPort(freeAddress(t))
+	host, port, err := net.SplitHostPort(freeAddress(t, "127.0.0.1"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 // TestRestart stops and starts all programs while two jobs run. One job ends in the meantime, the other one continues.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		make func(*testing.T) *world
@@ -46,6 +47,7 @@ func TestRestart(t *testing.T) {
 
 // TestCutOff kills coordinator or agent while a job runs, and starts it again after the job has ended.
 func TestCutOff(t *testing.T) {
+	t.Parallel()
 	s := newStandalone(t, "", "")
 	for _, c := range []struct {
 		name        string
@@ -72,6 +74,7 @@ func TestCutOff(t *testing.T) {
 
 // TestKillInTheMiddle does the same as docs/tour.md: it kills "consort dev" while a job runs, and starts it again.
 func TestKillInTheMiddle(t *testing.T) {
+	t.Parallel()
 	d := newDev(t, "")
 	u := d.userIn(t)
 	ref := u.startWork("2")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -79,12 +79,7 @@ func invite(n *coordtest.Node) *coordtest.Answer {
 
 // TestInvitationWithProgram checks the lines for a site if the coordinator offers the program consort-agent.
 func TestInvitationWithProgram(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "consort-agent")
-	cmd := exec.Command("go", "build", "-o", program, "-ldflags", "-X consort/shared/telemetry.version=test",
-		"consort/cmd/consort-agent")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	program := testenv.Build{}.Programs(t).Agent
 	golden(t, "add-site-with-program", invite(coordtest.New(t, func(c *coordinator.Config) { c.AgentProgram = program })))
 }
 
@@ -204,9 +199,6 @@ func TestPages(t *testing.T) {
 		n.Create("probe", "RUNID", fmt.Sprint(i))
 	}
 	for _, limit := range []int{1, 7, 50, 119, 120, 121, 500} {
-		if limit == 1 && testing.Short() {
-			continue
-		}
 		next, seen, pages := "", 0, 0
 		for {
 			var page userapi.JobList

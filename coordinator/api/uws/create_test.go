@@ -262,9 +262,6 @@ func TestUploads(t *testing.T) {
 
 // TestLargeUpload checks that a large file does not need much memory.
 func TestLargeUpload(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uploads 300 MB")
-	}
 	w := newWorld(t)
 	r, p := io.Pipe()
 	m := multipart.NewWriter(p)

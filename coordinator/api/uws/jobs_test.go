@@ -82,9 +82,6 @@ func TestList(t *testing.T) {
 
 // TestLongList checks that a list of several pages is complete.
 func TestLongList(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes 1,100 jobs")
-	}
 	w := newWorld(t)
 	var wg sync.WaitGroup
 	for range 22 {

@@ -33,7 +33,7 @@ func newWorld(t *testing.T) *world {
 	n := coordtest.New(t)
 	w := &world{Node: n, t: t, site: n.AddSite("paris")}
 	t.Cleanup(func() {
-		if len(w.docs) > 0 {
+		if len(w.docs) > 0 && !testing.Short() { // without xmllint, the test has still passed
 			schemas.Validate(t, schemas.UWS, w.docs...)
 		}
 	})

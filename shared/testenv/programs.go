@@ -1,0 +1,110 @@
+package testenv
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// Version is the version of the programs of a Build that names none.
+const Version = "test"
+
+// Build is a way to build consort and consort-agent. The zero value builds them as users get them. Each further Build
+// costs time, so use one that other tests have.
+type Build struct {
+	Version      string
+	Tags         string // such as "failpoint"
+	Race         bool
+	MovableClock bool // Hosts can move the clock; all packages are compiled again for that
+}
+
+// Programs are the paths of both programs, which are in the same folder. All tests share these files, so a test that
+// changes them, or runs them as another account, uses CopyTo.
+type Programs struct{ Consort, Agent string }
+
+// Programs builds the programs, unless the last build of any test process is still up to date.
+func (b Build) Programs(t testing.TB) Programs {
+	t.Helper()
+	b.Version = cmp.Or(b.Version, Version)
+	name := fmt.Sprintf("%s-%s-race-%t-clock-%t", b.Version, b.Tags, b.Race, b.MovableClock)
+	return buildOnce(t, name, b.build)
+}
+
+func (b Build) build(dir string) error {
+	cmd := exec.Command("go", "build", "-tags", b.Tags, "-o", dir+"/",
+		"-ldflags", "-s -w -X consort/shared/telemetry.version="+b.Version)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if b.Race {
+		cmd.Args, cmd.Env = append(cmd.Args, "-race"), append(cmd.Env, "CGO_ENABLED=1")
+	}
+	if b.MovableClock {
+		cmd.Path, cmd.Env = RepositoryPath("scripts/faults/goclock"), append(cmd.Env, "GOCLOCK_DIR="+dir)
+		cmd.Args = append(cmd.Args, "-gcflags", "all=-dwarf=false") // faster
+	}
+	cmd.Args = append(cmd.Args, "consort/cmd/consort", "consort/cmd/consort-agent")
+	return run(cmd)
+}
+
+// CopyTo copies the programs into a folder, and returns the copies.
+func (p Programs) CopyTo(t testing.TB, dir string) Programs {
+	t.Helper()
+	// If this process wrote them, a child that another test starts meanwhile could keep them open and so unusable.
+	if err := run(exec.Command("install", p.Consort, p.Agent, dir)); err != nil {
+		t.Fatal(err)
+	}
+	return programsIn(dir)
+}
+
+func programsIn(dir string) Programs {
+	return Programs{Consort: filepath.Join(dir, "consort"), Agent: filepath.Join(dir, "consort-agent")}
+}
+
+// builds has a func() error for each folder that this process has asked for.
+var builds sync.Map
+
+// buildOnce lets build fill a folder of the repository's cache, once in each process and in one process at a time.
+func buildOnce(t testing.TB, name string, build func(dir string) error) Programs {
+	t.Helper()
+	dir := RepositoryPath(".cache/test-programs/" + name)
+	once, _ := builds.LoadOrStore(dir, sync.OnceValue(func() error { return withLock(dir, build) }))
+	if err := once.(func() error)(); err != nil {
+		t.Fatalf("build the programs: %v", err)
+	}
+	return programsIn(dir)
+}
+
+func withLock(dir string, action func(dir string) error) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return action(dir)
+}
+
+// run runs a command. Its error contains the output.
+func run(cmd *exec.Cmd) error {
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%v: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
+
+// RepositoryPath returns the absolute path of a file of the repository.
+func RepositoryPath(path string) string {
+	_, file, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(file), "../..", path)
+}
