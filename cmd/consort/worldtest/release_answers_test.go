@@ -1,0 +1,274 @@
+package worldtest
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/http/cookiejar"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/uws"
+)
+
+// answers are the answers to questions. A question is a path that ada reads, or a command of the client after the name
+// of who runs it. The release must answer it without an error, unless it begins with mayFail.
+type answers map[string]string
+
+const mayFail = "?"
+
+func (s *stored) questions(o *observatory) []string {
+	all := o.questionsAbout(s.draft, s.queued, s.running[0], s.running[1], s.suspended, s.held,
+		s.completed, s.chained, s.many, s.reused, s.failed, s.aborted, s.archived)
+	for _, name := range []string{"gate", "drafted@draft", "deprecated@1.0.0", "withdrawn@1.0.0"} {
+		all = append(all, "/api/v1/definitions/"+name, "ada definition show "+name+" --source")
+	}
+	return append(all,
+		"/rest/gate", "/rest/probe?PHASE=ARCHIVED", "/api/v1/jobs", mayFail+"/api/v1/jobs/"+s.deleted, "/api/v1/account",
+		"/api/v1/jobs/"+s.many+"/results/files/members", "/api/v1/provenance/retractions", "link "+s.link,
+		"ada job ls -o json", "ada job ls --search étoile -o json", "ada usage -o json", "ada token ls -o json",
+		"ada prov lineage "+s.completed+"/cleaned --forth", mayFail+"ada prov diff "+s.completed+" "+s.reused,
+		"bob job ls --shared -o json", mayFail+"bob job get "+s.failed,
+		"operator user ls -o json", "operator group ls -o json", "operator access ls -o json",
+		"operator audit --user ada -o json",
+	)
+}
+
+func (o *observatory) questionsAbout(jobs ...string) (all []string) {
+	for _, id := range jobs {
+		job := o.job(id)
+		path := "/rest/" + job.Definition + "/" + id
+		for _, below := range []string{
+			"", "/parameters", "/results", "/rocrate",
+			"/provjson", "/provn", "/provxml", "/provvot", "/provttl", "/provjsonld",
+		} {
+			all = append(all, path+below)
+		}
+		all = append(all, mayFail+path+"/error", mayFail+path+"/stdout", mayFail+path+"/stderr")
+		for _, result := range job.Results {
+			question := strings.TrimPrefix(result.URL, o.url)
+			if job.Phase == string(uws.Archived) {
+				question = mayFail + question
+			}
+			all = append(all, question)
+		}
+		all = append(all, "/api/v1/jobs/"+id, "/api/v1/jobs/"+id+"/sharing",
+			"ada job get "+id+" -o json", "ada job results ls "+id+" -o json", "ada prov show "+id)
+	}
+	return all
+}
+
+// about returns the answers to the questions that name one of some jobs.
+func (a answers) about(jobs ...string) answers {
+	selected := maps.Clone(a)
+	maps.DeleteFunc(selected, func(question, _ string) bool {
+		return !slices.ContainsFunc(jobs, func(job string) bool { return strings.Contains(question, job) })
+	})
+	return selected
+}
+
+var refusal = regexp.MustCompile(`^(exit )?status \d+:`)
+
+// oldAnswers asks the release, and returns what today's programs must answer.
+func (o *observatory) oldAnswers(questions []string) answers {
+	all := answers{}
+	for _, question := range questions {
+		all[question] = o.ask(question)
+		if refusal.MatchString(all[question]) && !strings.HasPrefix(question, mayFail) {
+			o.Errorf("the release refuses %s, so the question compares nothing: %s", question, all[question])
+		}
+		if o.release.Version() == "a8c13768" {
+			all[question] = withoutCoordinatorVersion(all[question])
+		}
+	}
+	return all
+}
+
+// coordinatorVersion matches the version of a program in each format of provenance. The coordinator's comes first.
+var coordinatorVersion = regexp.MustCompile(strings.ReplaceAll(strings.Join([]string{
+	`,"fed:softwareVersion":"@V"`,
+	`,"fed:softwareVersion":\[\{"@value":"@V"\}\]`,
+	`, fed:softwareVersion="@V"`,
+	`<fed:softwareVersion>@V</fed:softwareVersion>`,
+	`<TR>.*<TD>fed:softwareVersion</TD><TD>@V</TD>.*\n`,
+	` ;\n +fed:softwareVersion "@V"`,
+}, "|"), "@V", "a8c13768"))
+
+// withoutCoordinatorVersion makes the one change that is allowed. The first release did not store its version with a
+// job, so the provenance of its jobs names none.
+func withoutCoordinatorVersion(answer string) string {
+	if at := coordinatorVersion.FindStringIndex(answer); at != nil {
+		return answer[:at[0]] + answer[at[1]:]
+	}
+	return strings.Replace(answer, `"consort a8c13768"`, `"consort"`, 1) // in an RO-Crate
+}
+
+// wantAnswers waits until all answers are the old ones. Some need the first reports of the sites.
+func (o *observatory) wantAnswers(want answers) {
+	o.Helper()
+	eventually(o, "the answers are those of the release", func() error {
+		if found := o.differences(want); len(found) > 0 {
+			return fmt.Errorf("%d of %d differ:\n%.20000s", len(found), len(want), strings.Join(found, "\n"))
+		}
+		return nil
+	})
+}
+
+func (o *observatory) differences(want answers) (found []string) {
+	for _, question := range slices.Sorted(maps.Keys(want)) {
+		if diff := answerDiff(want[question], o.ask(question)); diff != "" {
+			found = append(found, fmt.Sprintf("%s (-release +today):\n%s", question, diff))
+		}
+	}
+	return found
+}
+
+// answerDiff compares two answers. Objects of the JSON API may get new fields.
+func answerDiff(before, after string) string {
+	var old, today any
+	if strings.Contains(before, `"prov:`) || // provenance must stay exactly as it is
+		json.Unmarshal([]byte(before), &old) != nil || json.Unmarshal([]byte(after), &today) != nil {
+		return cmp.Diff(before, after)
+	}
+	dropNewFields(old, today)
+	return cmp.Diff(old, today)
+}
+
+func dropNewFields(old, today any) {
+	switch today := today.(type) {
+	case map[string]any:
+		old, _ := old.(map[string]any)
+		for name := range today {
+			if _, known := old[name]; !known {
+				delete(today, name)
+			}
+			dropNewFields(old[name], today[name])
+		}
+	case []any:
+		old, _ := old.([]any)
+		for i := range min(len(old), len(today)) {
+			dropNewFields(old[i], today[i])
+		}
+	}
+}
+
+func TestAnswerDiff(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		same          bool
+	}{
+		{`{"a":[{"b":1}]}`, `{"a":[{"b":1,"c":2}],"d":3}`, true},
+		{`{"a":[{"b":1}]}`, `{"a":[{"c":1}]}`, false},
+		{`{"a":[{"b":1}]}`, `{"a":[{"b":2}]}`, false},
+		{`{"a":[1]}`, `{"a":[1,2]}`, false},
+		{`{"a":1}`, `{"a":{"b":1}}`, false},
+		{`{"a":1}`, `status 404: {"a":1}`, false},
+		{`{"prov:role":1}`, `{"prov:role":1,"b":2}`, false},
+		{`<a/>`, `<a b="1"/>`, false},
+	} {
+		if diff := answerDiff(c.before, c.after); (diff == "") != c.same {
+			t.Errorf("%s and %s: the difference is %q, want same = %t", c.before, c.after, diff, c.same)
+		}
+	}
+}
+
+// volatile matches what differs between two answers of the same program.
+var volatile = regexp.MustCompile(`"requestId":"\w+"`)
+
+func (o *observatory) ask(question string) string {
+	var answer string
+	question = strings.TrimPrefix(question, mayFail)
+	switch words := strings.Fields(question); words[0] {
+	case "ada":
+		answer = o.output("", words[1:]...)
+	case "bob":
+		answer = o.output(bobToken, words[1:]...)
+	case "operator":
+		answer = o.output(operatorToken, words[1:]...)
+	case "link":
+		answer = o.followLink(words[1])
+	default:
+		answer = o.get(question)
+	}
+	return volatile.ReplaceAllString(answer, "")
+}
+
+// output returns what a command prints for scripts, and its exit status unless that is 0.
+func (o *observatory) output(token string, args ...string) string {
+	out, err := o.run(token, "", args...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return fmt.Sprintf("exit status %d: %s", exit.ExitCode(), out)
+	}
+	o.must(err)
+	return out
+}
+
+// get reads a path as ada.
+func (o *observatory) get(path string) string {
+	request, err := http.NewRequest(http.MethodGet, o.server+path, nil)
+	o.must(err)
+	request.Header.Set("Authorization", "Bearer "+o.adaToken)
+	return o.send(o.world.http, request)
+}
+
+// followLink opens the link to a shared job as a browser without a login does, and returns the job's summary.
+func (o *observatory) followLink(link string) (answer string) {
+	cookies, err := cookiejar.New(nil)
+	o.must(err)
+	browser := &http.Client{Transport: o.world.http.Transport, Jar: cookies, Timeout: time.Minute}
+	page, _, _ := strings.Cut(link, "/open?")
+	for _, url := range []string{link, strings.Replace(page, "/jobs/", "/rest/periodogram/", 1) + "/results/summary"} {
+		request, err := http.NewRequest(http.MethodGet, url, nil)
+		o.must(err)
+		answer = o.send(browser, request)
+	}
+	return answer
+}
+
+// send returns the body of an answer, after its status unless that is 200. Of an RO-Crate, it returns the metadata.
+func (o *observatory) send(client *http.Client, request *http.Request) string {
+	response, err := client.Do(request.WithContext(o.Context()))
+	o.must(err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	o.must(err)
+
+	if response.StatusCode != http.StatusOK {
+		return fmt.Sprintf("status %d: %s", response.StatusCode, body)
+	}
+	if crate, err := zip.NewReader(bytes.NewReader(body), int64(len(body))); err == nil {
+		return o.crateMetadata(crate)
+	}
+	return string(body)
+}
+
+// crateMetadata leaves out size and hash of the crate's copies of the provenance, which other questions compare.
+func (o *observatory) crateMetadata(crate fs.FS) string {
+	var metadata struct {
+		Context any              `json:"@context"`
+		Graph   []map[string]any `json:"@graph"`
+	}
+	text, err := fs.ReadFile(crate, "ro-crate-metadata.json")
+	o.must(errors.Join(err, json.Unmarshal(text, &metadata)))
+	for _, entity := range metadata.Graph {
+		if id, _ := entity["@id"].(string); strings.HasPrefix(id, "provenance/prov.") {
+			delete(entity, "contentSize")
+			delete(entity, "sha256")
+		}
+	}
+	text, err = json.MarshalIndent(metadata, "", " ")
+	o.must(err)
+	return "RO-Crate " + string(text)
+}
