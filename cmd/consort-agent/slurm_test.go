@@ -121,6 +121,7 @@ func (s *slurmSite) testRunLimit(t *testing.T) {
 
 // testLeftProcesses checks that Slurm ends the processes that a code leaves behind.
 func (s *slurmSite) testLeftProcesses(t *testing.T) {
+	s.world.cluster.NeedCgroups(t)
 	j := s.run(t, "setsid sh -c 'trap \"\" TERM HUP; echo $$ >\"$1.pid\"; while :; do sleep 0.1; done' sh \"$1\" &\n"+
 		"until [ -s \"$1.pid\" ]; do sleep 0.1; done\n"+agenttest.Hello, nil)
 	j.check("COMPLETED", "", 1)

@@ -166,6 +166,7 @@ func (s *slurmSite) run(t *testing.T, script string, change func(*siteapi.Lease)
 	lease := s.Lease(agenttest.Code("echo started >> \"$1\"\n"+script),
 		siteapi.Parameter{Name: "mark", Values: []string{j.mark}})
 	lease.RunLimitSeconds = 600
+	lease.Resources.MemoryBytes = 32 << 20 // without control groups, Slurm kills a job that has less than a shell needs
 	lease.Owner = cmp.Or(s.owner, strings.ToLower(rand.Text()))
 	if change != nil {
 		change(&lease)

@@ -45,6 +45,12 @@ type Strict interface {
 // while it waited.
 type Forgetful interface{ ForgetsQueued() }
 
+// Leaky is implemented by the Fixture of a batch system that ends all processes of a job only on some machines.
+type Leaky interface {
+	// NeedCleanEnds skips a test on the other machines.
+	NeedCleanEnds(t *testing.T)
+}
+
 // Run runs all tests. Each has its own Fixture, but they can belong to the same batch system. One job runs during all
 // other tests, until the end of its wall time.
 func Run(t *testing.T, make func(t *testing.T) Fixture) {
@@ -277,9 +283,9 @@ func (e *env) ends() {
 
 // family is a script of a child, a grandchild and one in a session of its own, all deaf to TERM.
 const family = `trap '' TERM
-beat() { while :; do echo x >>"$1"; sleep 0.05; done; }
+beat() { while echo x >>"$1"; do sleep 0.05; done; }
 beat ../child & (beat ../grandchild &) & 
-setsid sh -c 'trap "" TERM; while :; do echo x >>../leaver; sleep 0.05; done' &
+setsid sh -c 'trap "" TERM; while echo x >>../leaver; do sleep 0.05; done' &
 until [ -s ../child ] && [ -s ../grandchild ] && [ -s ../leaver ]; do sleep 0.01; done
 echo up; beat ../parent`
 
@@ -297,6 +303,9 @@ func (e *env) cancelRunning() {
 // quiet waits until no process of a family writes to its file any more.
 func (e *env) quiet(spec batch.Spec) {
 	e.Helper()
+	if leaky, ok := e.Fixture.(Leaky); ok {
+		leaky.NeedCleanEnds(e.T)
+	}
 	e.eventually("the end of all processes", e.Timeout(), func() bool {
 		sizes := func() (all []int) {
 			for _, f := range []string{"child", "grandchild", "leaver", "parent"} {

@@ -30,6 +30,8 @@ func (f *fixture) Cores() int               { return 20 }
 func (f *fixture) Timeout() time.Duration   { return time.Minute }
 func (f *fixture) ShortWall() time.Duration { return time.Minute }
 
+func (f *fixture) NeedCleanEnds(t *testing.T) { f.cluster.NeedCgroups(t) }
+
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 1, Cores: 32})

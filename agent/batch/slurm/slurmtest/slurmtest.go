@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"consort/agent/batch/sitetest"
+	"consort/shared/testenv"
 )
 
 // Options are the settings of a cluster. The zero value is usable.
@@ -58,4 +59,13 @@ func (c *Cluster) For(t testing.TB) *Cluster { return &Cluster{c.Site.For(t), c.
 // SetPartition sets the state of a partition: UP, DOWN, DRAIN or INACTIVE.
 func (c *Cluster) SetPartition(name, state string) {
 	c.Run("scontrol", "update", "PartitionName="+name, "State="+state)
+}
+
+// NeedCgroups skips a test unless the cluster finds the processes of a job by control groups. Otherwise it loses those
+// whose parent has ended.
+func (c *Cluster) NeedCgroups(t testing.TB) {
+	t.Helper()
+	if !strings.Contains(c.For(t).Run("cat", c.ConfFile), "proctrack/cgroup") {
+		testenv.Skip(t, "needs root and control groups of version 1, for Slurm to end all processes of a job")
+	}
 }

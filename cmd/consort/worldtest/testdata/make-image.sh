@@ -6,7 +6,7 @@ mkdir -p files/bin files/opt/sky files/etc files/dev files/proc files/sys files/
 busybox=$(command -v busybox)
 cp "$busybox" files/bin/sh
 ln -s sh files/bin/cat
-for library in $(ldd "$busybox" | grep -o '/[^ ]*'); do cp --parents -L "$library" files; done
+for library in $(ldd "$busybox" 2>/dev/null | grep -o '/[^ ]*'); do cp --parents -L "$library" files; done
 printf '#!/bin/sh\necho sky 3.3\n' >files/opt/sky/sky
 chmod 755 files/opt/sky/sky
 echo NAME=sky-image >files/etc/os-release
