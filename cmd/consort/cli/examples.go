@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +15,7 @@ import (
 func (a *App) examplesCommand() *cobra.Command {
 	return command("examples [FOLDER]", "Write the example codes and their data into a folder",
 		`Write the job definitions that come with Consort, with their input data, into FOLDER (default: examples). It needs
-no server. Files that are there already are kept. If you have changed one of them, nothing is written.`,
+no server. No existing file is overwritten; those that differ from the examples are named.`,
 		"  consort examples\n  consort job submit periodogram -f series=@examples/periodogram/sunspots.csv --wait",
 		argumentCount(0, 1), func(_ *cobra.Command, args []string) error {
 			dir := "examples"
@@ -26,10 +27,17 @@ no server. Files that are there already are kept. If you have changed one of the
 				return err
 			}
 
-			maps.DeleteFunc(files, func(name string, content []byte) bool {
-				existing, err := os.ReadFile(filepath.Join(dir, name))
-				return err == nil && bytes.Equal(existing, content)
-			})
+			for _, name := range slices.Sorted(maps.Keys(files)) {
+				path := filepath.Join(dir, name)
+				existing, err := os.ReadFile(path)
+				if err != nil {
+					continue // writeFolder creates it, or says why it cannot
+				}
+				if !bytes.Equal(existing, files[name]) {
+					a.notify("%s is kept, although it differs from the example. Delete it to get the example.", safeLine(path))
+				}
+				delete(files, name)
+			}
 			if len(files) == 0 {
 				a.notify("The folder %s has all examples already.", safeLine(dir))
 			}

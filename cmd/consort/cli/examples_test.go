@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,17 +11,17 @@ import (
 
 func TestExamples(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "my examples")
-	write := func(wantStatus int) (out, messages string) {
+	write := func() (out, messages string) {
 		t.Helper()
 		var text strings.Builder
 		out, status := home{t.TempDir()}.run(t.Context(), "", &text, "examples", dir)
-		if status != wantStatus {
-			t.Fatalf("consort examples: exit status %d, want %d: %s", status, wantStatus, &text)
+		if status != 0 {
+			t.Fatalf("consort examples: exit status %d, want 0: %s", status, &text)
 		}
 		return out, text.String()
 	}
 
-	write(0)
+	write()
 	source := os.DirFS("../../../examples")
 	err := fs.WalkDir(source, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || strings.HasSuffix(name, ".go") {
@@ -36,23 +37,19 @@ func TestExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if out, messages := write(0); out != "" || !strings.Contains(messages, "has all examples already") {
+	if out, messages := write(); out != "" || !strings.Contains(messages, "has all examples already") {
 		t.Errorf("a second run printed %q and %q, want only that the examples are there", out, messages)
 	}
 
 	series, script := filepath.Join(dir, "periodogram/sunspots.csv"), filepath.Join(dir, "probe/probe.sh")
-	if err := os.Remove(series); err != nil {
+	if err := errors.Join(os.Remove(series), os.WriteFile(script, []byte("mine"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if out, _ := write(0); out != series+"\n" {
+	out, messages := write()
+	if out != series+"\n" {
 		t.Errorf("after a file was removed, it wrote %q, want only %s", out, series)
 	}
-
-	if err := os.WriteFile(script, []byte("mine"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	_, messages := write(exitFailure)
-	if kept, _ := os.ReadFile(script); string(kept) != "mine" || !strings.Contains(messages, script) {
+	if kept, _ := os.ReadFile(script); string(kept) != "mine" || !strings.Contains(messages, script+" is kept") {
 		t.Errorf("a changed file became %.20q, and the message is %q; want it kept and named", kept, messages)
 	}
 }
