@@ -32,7 +32,7 @@ var ErrLocked = errors.New("another agent uses this state folder")
 // ErrForeign means that the folder belongs to another cluster or site, or has no journal.
 var ErrForeign = errors.New("not this agent's journal")
 
-// ErrOlder means that an older program wrote the journal in a format that this program cannot read.
+// ErrOlder means that a program before the first release wrote the journal.
 var ErrOlder = errors.New("the journal has an older format, which this program cannot read")
 
 // ErrNewer means that a newer program wrote the journal.

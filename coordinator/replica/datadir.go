@@ -15,8 +15,8 @@ import (
 	"consort/shared/atomicfile"
 )
 
-// FormatVersion is the version of the data folder's layout. It grows with each change after which this program
-// cannot use an older folder, or an older program a new one.
+// FormatVersion is the version of the data folder's layout. It grows with each change after which an older
+// program cannot use the folder. Released versions must stay readable, so raising it needs a migration.
 const FormatVersion = 7
 
 var (
@@ -26,7 +26,7 @@ var (
 	ErrForeign = errors.New("data folder belongs to something else")
 	// ErrNewer means that the data folder was written by a newer version of the program.
 	ErrNewer = errors.New("data folder was written by a newer version of consort")
-	// ErrOlder means that the data folder was written by an older version, which this one cannot read.
+	// ErrOlder means that the data folder was written by a version before the first release.
 	ErrOlder = errors.New("data folder was written by an older version of consort")
 	// ErrCorrupt means that the data folder's FORMAT file, or an entry of its log, cannot be read.
 	ErrCorrupt = errors.New("data folder is corrupt")

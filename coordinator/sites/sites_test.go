@@ -237,8 +237,8 @@ func TestProtocols(t *testing.T) {
 			t.Errorf("%d: %v", version, err)
 		}
 	}
-	if siteapi.Protocol > 3 && siteapi.OldestProtocol != siteapi.Protocol-1 {
-		t.Errorf("the oldest protocol is %d; agents one version behind are promised to work", siteapi.OldestProtocol)
+	if siteapi.OldestProtocol != 3 {
+		t.Errorf("the oldest protocol is %d, want 3: released agents are promised to work", siteapi.OldestProtocol)
 	}
 	for version, says := range map[int]string{
 		1: "replace the program consort-agent", siteapi.Protocol + 1: "upgrade the coordinator",

@@ -12,7 +12,7 @@ import (
 	"consort/shared/uws"
 )
 
-// Format is the version of this schema. A store or snapshot with another one is refused.
+// Format is the version of this schema. Released versions must stay readable, so raising it needs a migration.
 const Format = 5
 
 // All keys of the database. A key is a tag of one byte, followed by parts:

@@ -26,7 +26,7 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrNewer is returned for a store or snapshot written by a newer version of this program.
 	ErrNewer = errors.New("written by a newer version of consort: upgrade this node")
-	// ErrOlder is returned for a store or snapshot written by an older version, which this one cannot read.
+	// ErrOlder is returned for a store or snapshot written by a version before the first release.
 	ErrOlder = errors.New("written by an older version of consort, which this one cannot read")
 	// ErrForeign is returned for a directory that contains other files but no state of consort.
 	ErrForeign = errors.New("not a consort state directory")

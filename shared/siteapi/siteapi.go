@@ -23,8 +23,8 @@ import (
 	"time"
 )
 
-// Protocol is the version of these messages. OldestProtocol is the oldest version that coordinators accept: from
-// version 4 on, the version before Protocol.
+// Protocol is the version of these messages. OldestProtocol is the oldest version that coordinators accept. It is
+// the protocol of the first release, and stays so: sites upgrade when they like.
 const (
 	Protocol       = 3
 	OldestProtocol = 3

@@ -2,6 +2,7 @@ package worldtest
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,9 +39,12 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	t.Log("the new programs restore the backup; the new client uses the saved login")
 	o.programs, o.client = o.today, o.today.Consort
 	data, kept := filepath.Join(o.dir, "coordinator"), filepath.Join(o.dir, "kept")
+	restore := func() {
+		o.asOperator("cluster", "restore", backup, "--data", data)
+		o.startCoordinator(t, "")
+	}
 	o.must(os.Rename(data, kept))
-	o.asOperator("cluster", "restore", backup, "--data", data)
-	o.startCoordinator(t, "")
+	restore()
 	o.wantAnswers(before)
 	o.coordinator.stop()
 
@@ -65,12 +69,23 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	if changed := o.differences(before.about(s.draft)); !strings.Contains(strings.Join(changed, ""), "PENDING") {
 		t.Errorf("the comparison must find that the draft has run, but it found only %q", changed)
 	}
+
+	t.Log("a job runs from the restored backup, with its file and its secret")
+	o.coordinator.stop()
+	o.must(errors.Join(os.RemoveAll(data), os.RemoveAll(filepath.Join(o.dir, s.draft))))
+	restore()
+	o.runDraft(s.draft)
+}
+
+func (o *observatory) runDraft(job string) {
+	o.wantPhase(job, uws.Pending)
+	o.asAda("job", "run", job)
+	o.wantResult(job, fmt.Sprintf("passed\n%s%x  -\n", note, sha256.Sum256([]byte(password+"\n"))))
 }
 
 func (o *observatory) continueWithOldPrograms(s *stored) {
 	o.finish(s.running[0])
-	o.asAda("job", "run", s.draft)
-	o.wantResult(s.draft, fmt.Sprintf("passed\n%s%x  -\n", note, sha256.Sum256([]byte(password+"\n"))))
+	o.runDraft(s.draft)
 	o.wantResult(o.submitAt("local", "gate", "-f", "note=consort:"+s.completed+"/summary"), "best period")
 
 	if again := o.submitPeriodogram("--key", idempotencyKey); again != s.completed {
@@ -134,6 +149,9 @@ func upgradeThreeNodes(t *testing.T, release testenv.Release) {
 			o.wantResult(o.submitAt("local", "gate"), "passed")
 		}
 		o.server = first.url
+		if first.programs == o.today { // answers contain the address of the node, so only this one can be compared
+			o.wantAnswers(before)
+		}
 		o.asOperator("cluster", "verify")
 	}
 	install(nodes[0], o.today)
@@ -141,11 +159,10 @@ func upgradeThreeNodes(t *testing.T, release testenv.Release) {
 	install(nodes[0], o.old) // the old program reads what a new leader has written
 	install(nodes[0], o.today)
 	install(nodes[2], o.today)
-	o.wantAnswers(before)
 
+	o.client = o.today.Consort
 	o.raiseLevel()
 	o.finish(running)
 	o.wantAnswers(before.about(ended))
 	o.asOperator("cluster", "verify")
-	o.wantPhase(ended, uws.Completed)
 }
