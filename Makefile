@@ -6,7 +6,11 @@ TOOLS   := .cache/bin
 
 # "make install" copies the programs to $(DESTDIR)$(PREFIX)/bin. Not every shell expands PREFIX=~/x.
 PREFIX  ?= $(HOME)/.local
-BINDIR   = $(if $(filter ~/%,$(firstword $(PREFIX)/)),$(subst ~/,$(HOME)/,$(PREFIX)/),$(PREFIX)/)bin
+expand   = $(if $(filter ~/%,$(firstword $(1)/)),$(subst ~/,$(HOME)/,$(1)/),$(1)/)
+absolute = $(if $(and $($(1)),$(filter /%,$(firstword $(call expand,$($(1)))))),$(call expand,$($(1))),\
+             $(error $(1) is "$($(1))"; give a path that begins with / or ~/))
+BINDIR   = $(call absolute,PREFIX)bin
+TARGET   = $(if $(DESTDIR),$(call absolute,DESTDIR))$(BINDIR)
 
 # The packages to test. Those that take longest start first.
 PKG     ?= ./cmd/consort/worldtest ./cmd/consort/clustertest ./coordinator ./cmd/... ./agent/... ./...
@@ -16,6 +20,9 @@ TESTRUN := $(TOOLS)/testrun
 TESTSUM := $(TOOLS)/gotestsum --format pkgname
 # The race detector needs a C compiler.
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
+# These libraries only compute on buffers, which the race detector would make many times slower.
+NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
+RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(shell go env GOFLAGS) $(foreach p,$(NORACE),-gcflags=$(p)=-race=false)'
 
 # From this number, the tests with faults make their random choices.
 SEED    ?= $(shell date +%s)
@@ -34,21 +41,22 @@ build: ## bin/consort and bin/consort-agent, static
 	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./cmd/...
 
 install: build ## both programs into PREFIX/bin
-	install -d "$(DESTDIR)$(BINDIR)"
-	install -m 755 bin/consort bin/consort-agent "$(DESTDIR)$(BINDIR)"
+	install -d "$(TARGET)"
+	install -m 755 bin/consort bin/consort-agent "$(TARGET)"
 	@case ":$$PATH:" in *":$(BINDIR):"*) ;; *) echo 'Add the folder to your PATH: export PATH="$(BINDIR):$$PATH"' ;; esac
 
 uninstall:
-	rm -f "$(DESTDIR)$(BINDIR)/consort" "$(DESTDIR)$(BINDIR)/consort-agent"
+	rm -f "$(TARGET)/consort" "$(TARGET)/consort-agent"
 
 test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
 	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
-		-short $(TESTFLAGS) $(ARGS) $(PKG)
+		-short $(TESTFLAGS) $(PKG) $(ARGS)
 
 test-all: $(TESTRUN) $(TOOLS)/gotestsum ## all tests, with the race detector; those that are skipped say what they need
 	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
-	@CGO_ENABLED=$(if $(RACE),1,0) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json -- \
-		$(RACE) -timeout 60m -parallel 4 $(TESTFLAGS) $(ARGS) $(PKG)
+	@rm -f .cache/test-all.json # root may own it
+	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json -- \
+		$(RACE) -timeout 60m -parallel 4 $(TESTFLAGS) $(PKG) $(ARGS)
 
 s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
@@ -67,7 +75,7 @@ mutants: $(TESTRUN) ## ten deliberate mistakes, each of which a test must catch;
 	$(TESTRUN) scripts/mutants/run $(ARGS)
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages
-	@files=$$(git ls-files '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
+	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	go vet ./...
 	go vet -tags failpoint ./...
 	$(TOOLS)/staticcheck ./...

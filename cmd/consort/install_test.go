@@ -18,6 +18,9 @@ func TestInstall(t *testing.T) {
 	t.Parallel()
 	testenv.Need(t, "git", "make")
 	needReadmeClients(t)
+	if _, err := os.Stat(testenv.RepositoryPath(".git")); err != nil {
+		testenv.Skip(t, "needs a clone of the repository")
+	}
 	home := t.TempDir()
 	bin := filepath.Join(home, ".local", "bin")
 	install(t, home, "my programs")
@@ -48,7 +51,7 @@ func TestInstall(t *testing.T) {
 func install(t *testing.T, home, other string) {
 	const script = `
 		eval "$(go env | grep -E '^(GOCACHE|GOMODCACHE|GOENV)=' | sed 's/^/export /')"
-		unset MAKEFLAGS PREFIX DESTDIR
+		unset MAKEFLAGS CGO_ENABLED PREFIX DESTDIR
 		git clone -q "file://$1" "the source"
 		HOME=$2 make -C "the source" install
 		HOME=$2 make -C "the source" install PREFIX="~/$3"

@@ -71,7 +71,7 @@ var builds sync.Map
 // buildOnce lets build fill a folder of the repository's cache, once in each process and in one process at a time.
 func buildOnce(t testing.TB, name string, build func(dir string) error) Programs {
 	t.Helper()
-	dir := RepositoryPath(".cache/test-programs/" + name)
+	dir := RepositoryPath(fmt.Sprintf(".cache/test-programs-%d/%s", os.Getuid(), name)) // root and a user take turns
 	once, _ := builds.LoadOrStore(dir, sync.OnceValue(func() error { return withLock(dir, build) }))
 	if err := once.(func() error)(); err != nil {
 		t.Fatalf("build the programs: %v", err)
