@@ -14,6 +14,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/state"
 	"consort/shared/ids"
@@ -269,7 +270,10 @@ const queryCount = 2000
 // measureQueries measures lineage queries.
 func (l *stateWriter) measureQueries(ctx context.Context, b *bench) error {
 	guard := auth.New(auth.Config{}, l.store.Accounts())
-	s := provenance.New(provenance.Config{Log: l, State: l.store, Guard: guard, Secret: []byte("bench")})
+	s := provenance.New(provenance.Config{
+		Jobs: jobs.New(jobs.Config{Log: l, State: l.store, Guard: guard}),
+		Log:  l, State: l.store, Guard: guard, Secret: []byte("bench"),
+	})
 	p := auth.Principal{Name: "bench", Unrestricted: true}
 	chain := func(direction provenance.Direction, from []string) func() error {
 		return func() error {

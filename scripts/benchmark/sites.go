@@ -155,7 +155,8 @@ func (s *slurmSite) runBare(ctx context.Context) (time.Duration, error) {
 
 // measureQueue compares one waiting job with many.
 func (s *slurmSite) measureQueue(ctx context.Context, b *bench) error {
-	if err := runCommand("sbatch", "--nodes=2", "--exclusive", "--time=60", "--wrap=sleep 3600"); err != nil {
+	if err := runCommand("sbatch", "--nodes=2", "--exclusive", "--time=60", "--output=/dev/null",
+		"--wrap=sleep 3600"); err != nil {
 		return err
 	}
 	one, _, err := s.watchQueue(ctx, b, 1)
@@ -203,9 +204,9 @@ func (s *slurmSite) watchQueue(ctx context.Context, b *bench, jobs int) (queries
 	return queries * int64(time.Minute/minute), int64(1000 * (after - before) / minute), nil
 }
 
-// waiting returns how many jobs of Consort wait in Slurm's queue.
+// waiting returns how many jobs of Consort wait in Slurm's queue. Each member of an array counts.
 func (s *slurmSite) waiting() int {
-	out, _ := exec.Command("/usr/bin/squeue", "--noheader", "--states=PENDING", "--format=%j").Output()
+	out, _ := exec.Command("/usr/bin/squeue", "--noheader", "--array", "--states=PENDING", "--format=%j").Output()
 	return bytes.Count(out, []byte("consort-"))
 }
 
