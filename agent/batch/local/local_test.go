@@ -241,9 +241,15 @@ func TestJobHasOwnSession(t *testing.T) {
 			t.Errorf("descriptor %s is %q, %v: not a file", fd, target, err)
 		}
 	}
-	left, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", st.pid))
-	if err != nil || len(left) != 3 {
-		t.Errorf("%d descriptors are open, %v", len(left), err)
+	// For a moment, the shell has the file pid open, and then sleep its libraries.
+	for begun, tick := time.Now(), time.Tick(10*time.Millisecond); ; <-tick {
+		left, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", st.pid))
+		if err == nil && len(left) == 3 {
+			return
+		}
+		if time.Since(begun) > 30*time.Second {
+			t.Fatalf("%d descriptors are open (%v), want 3", len(left), err)
+		}
 	}
 }
 
