@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -122,7 +123,7 @@ func TestKillMatrix(t *testing.T) {
 			lease, started := c.CountingLease("sleep 0.2; " + agenttest.Hello)
 			ref := c.Queue(lease)
 			startAgent(t, program, config, point).waitKilled()
-			polls := len(c.Polls())
+			killed := c.Polls()[0].Boot
 			again := startAgent(t, program, config, "")
 			j := c.WaitPhase(ref, "COMPLETED")
 			c.WaitForgotten(ref)
@@ -132,8 +133,11 @@ func TestKillMatrix(t *testing.T) {
 			if string(j.Logs["stdout"]) != "out\n" || string(c.Output(ref, "answer.txt")) != "hello\n" {
 				t.Errorf("the log is %q", j.Logs["stdout"])
 			}
-			// The job may have been complete before the restart. The agent handles signals when it polls.
-			c.Wait(ref, "polled by the new agent", func(agenttest.Job) bool { return len(c.Polls()) > polls })
+			// The job may have been complete before the restart. The agent handles signals when it polls. A poll of
+			// the killed agent can still arrive.
+			c.Wait(ref, "polled by the new agent", func(agenttest.Job) bool {
+				return slices.ContainsFunc(c.Polls(), func(p siteapi.PollRequest) bool { return p.Boot != killed })
+			})
 			again.stop()
 		})
 	}
