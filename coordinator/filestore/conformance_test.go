@@ -106,6 +106,8 @@ func deletedFilesGo(w *world) {
 	})
 	w.start(2)
 	w.waitHolders(0, deleted)
+	// Until it has caught up, the node takes the file for used, and can put it into the bucket again.
+	w.eventually("no copy is left", func() bool { return len(w.copies(deleted)) == 0 })
 	w.wantReadable(2, kept)
 
 	left, _ := filepath.Glob(filepath.Join(w.nodes[2].Config.Dir, "content", "checksums", deleted.sum()))
