@@ -17,6 +17,7 @@ import (
 	"consort/agent/batch/pbs"
 	"consort/agent/batch/slurm"
 	"consort/agent/status"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -144,7 +145,8 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	c := siteapi.Capabilities{
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
-		ScratchBytes: roundDown(freeSpace(a.rt.Dir)), Features: []string{siteapi.FeatureUnpack},
+		ScratchBytes: roundDown(freeSpace(a.rt.Dir)),
+		Features:     append(siteapi.FeatureLevels(definition.KnownLevel), siteapi.FeatureUnpack),
 	}
 	if batchSystems[a.cfg.Batch.System].oneNode {
 		c.Nodes, c.GPUs = 1, part.NodeGPUs

@@ -34,6 +34,7 @@ import (
 
 // State reads the replicated state.
 type State interface {
+	Level() uint32
 	View(func(*state.View) error) error
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
@@ -188,6 +189,9 @@ func (s *Service) viewLocal(fn func(*state.View) error) error {
 
 // propose proposes a command about an attempt for its site, and returns the job's phase.
 func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (siteapi.Answer, error) {
+	if report, ok := body.(interface{ GetFacts() *command.Facts }); ok && s.cfg.State.Level() < command.LevelFolders {
+		moveNotesToReason(report.GetFacts())
+	}
 	result, err := command.Do(ctx, s.cfg.Log, command.New(command.PrincipalSite+a.Site, body))
 	if errors.Is(err, command.ErrNotFound) {
 		err = command.ErrStale // as in openAttempt

@@ -1,6 +1,8 @@
 package attempts
 
 import (
+	"cmp"
+	"strings"
 	"time"
 
 	"consort/coordinator/command"
@@ -47,6 +49,9 @@ func facts(f siteapi.Facts) *command.Facts {
 			&command.Config{Name: command.Clip(r.Name, maxText), Sha256: validSHA256(r.SHA256), Size: r.Size},
 		)
 	}
+	for _, note := range first(f.Notes, siteapi.MaxNotes) {
+		c.Notes = append(c.Notes, command.Clip(note, siteapi.MaxNote))
+	}
 	if f.ExitCode != nil {
 		code := int32(*f.ExitCode)
 		c.ExitCode = &code
@@ -68,6 +73,13 @@ func facts(f siteapi.Facts) *command.Facts {
 		})
 	}
 	return c
+}
+
+// moveNotesToReason keeps the beginning of the notes in a cluster whose feature level has no place for them.
+func moveNotesToReason(f *command.Facts) {
+	if len(f.GetNotes()) > 0 {
+		f.Reason, f.Notes = command.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
+	}
 }
 
 // first returns the first n elements of a list, or all if there are fewer.

@@ -1948,8 +1948,9 @@ type PublishDefinition struct {
 	// Default values of parameters that are not secret; at most 1,000. They are copied from the definition, so that
 	// applying a command does not need its files.
 	Defaults      []*Parameter `protobuf:"bytes,7,rep,name=defaults,proto3" json:"defaults,omitempty"`
-	Draft         bool         `protobuf:"varint,8,opt,name=draft,proto3" json:"draft,omitempty"` // store it as the next draft; its version gets the number of the draft
-	Claim         bool         `protobuf:"varint,9,opt,name=claim,proto3" json:"claim,omitempty"` // the name must be new, and the principal becomes its author
+	Draft         bool         `protobuf:"varint,8,opt,name=draft,proto3" json:"draft,omitempty"`                                    // store it as the next draft; its version gets the number of the draft
+	Claim         bool         `protobuf:"varint,9,opt,name=claim,proto3" json:"claim,omitempty"`                                    // the name must be new, and the principal becomes its author
+	NeedsFolders  bool         `protobuf:"varint,10,opt,name=needs_folders,json=needsFolders,proto3" json:"needs_folders,omitempty"` // older nodes cannot read the definition; from level 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2043,6 +2044,13 @@ func (x *PublishDefinition) GetDraft() bool {
 func (x *PublishDefinition) GetClaim() bool {
 	if x != nil {
 		return x.Claim
+	}
+	return false
+}
+
+func (x *PublishDefinition) GetNeedsFolders() bool {
+	if x != nil {
+		return x.NeedsFolders
 	}
 	return false
 }
@@ -3764,6 +3772,7 @@ type Facts struct {
 	Software      []*Software            `protobuf:"bytes,16,rep,name=software,proto3" json:"software,omitempty"`
 	Configs       []*Config              `protobuf:"bytes,17,rep,name=configs,proto3" json:"configs,omitempty"`
 	AcceptedUs    int64                  `protobuf:"varint,18,opt,name=accepted_us,json=acceptedUs,proto3" json:"accepted_us,omitempty"` // the site got the lease and began with the staging
+	Notes         []string               `protobuf:"bytes,19,rep,name=notes,proto3" json:"notes,omitempty"`                              // what was left out, renamed, cut or ended; from level 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3924,6 +3933,13 @@ func (x *Facts) GetAcceptedUs() int64 {
 	return 0
 }
 
+func (x *Facts) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // ReportAttempt reports the state of an open attempt. An earlier state than the stored one is ignored.
 type ReportAttempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4001,7 +4017,7 @@ func (x *ReportAttempt) GetFacts() *Facts {
 	return nil
 }
 
-// File is one line of a manifest.
+// File is one line of a manifest. From level 4 it can be a folder: then the path ends in "/", and there is no SHA-256.
 type File struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Output        string                 `protobuf:"bytes,1,opt,name=output,proto3" json:"output,omitempty"` // result id
@@ -4164,7 +4180,8 @@ type Output struct {
 	Sha256        string                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`                     // single results: of the file; collections: of the sorted "<sha256>  <path>" lines
 	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`                        // sum for collections
 	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	Files         int64                  `protobuf:"varint,7,opt,name=files,proto3" json:"files,omitempty"`
+	Files         int64                  `protobuf:"varint,7,opt,name=files,proto3" json:"files,omitempty"`   // without folders
+	Folder        bool                   `protobuf:"varint,8,opt,name=folder,proto3" json:"folder,omitempty"` // the collection is one folder, whose base name is file_name; from level 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4246,6 +4263,13 @@ func (x *Output) GetFiles() int64 {
 		return x.Files
 	}
 	return 0
+}
+
+func (x *Output) GetFolder() bool {
+	if x != nil {
+		return x.Folder
+	}
+	return false
 }
 
 // Commit makes the results visible and the job COMPLETED. It is accepted only for the current attempt of a job that has
@@ -6648,7 +6672,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xa6\x02\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xcb\x02\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -6658,7 +6682,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x129\n" +
 	"\bdefaults\x18\a \x03(\v2\x1d.consort.command.v1.ParameterR\bdefaults\x12\x14\n" +
 	"\x05draft\x18\b \x01(\bR\x05draft\x12\x14\n" +
-	"\x05claim\x18\t \x01(\bR\x05claim\"\xd8\x01\n" +
+	"\x05claim\x18\t \x01(\bR\x05claim\x12#\n" +
+	"\rneeds_folders\x18\n" +
+	" \x01(\bR\fneedsFolders\"\xd8\x01\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -6820,7 +6846,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\x9d\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb3\x05\n" +
 	"\x05Facts\x12!\n" +
 	"\fbatch_system\x18\x01 \x01(\tR\vbatchSystem\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x12\n" +
@@ -6842,7 +6868,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bsoftware\x18\x10 \x03(\v2\x1c.consort.command.v1.SoftwareR\bsoftware\x124\n" +
 	"\aconfigs\x18\x11 \x03(\v2\x1a.consort.command.v1.ConfigR\aconfigs\x12\x1f\n" +
 	"\vaccepted_us\x18\x12 \x01(\x03R\n" +
-	"acceptedUsB\f\n" +
+	"acceptedUs\x12\x14\n" +
+	"\x05notes\x18\x13 \x03(\tR\x05notesB\f\n" +
 	"\n" +
 	"_exit_code\"\x92\x01\n" +
 	"\rReportAttempt\x12\x10\n" +
@@ -6862,7 +6889,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x05R\x04part\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xba\x01\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd2\x01\n" +
 	"\x06Output\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -6872,7 +6899,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12!\n" +
 	"\fcontent_type\x18\x06 \x01(\tR\vcontentType\x12\x14\n" +
-	"\x05files\x18\a \x01(\x03R\x05files\"\xe9\x01\n" +
+	"\x05files\x18\a \x01(\x03R\x05files\x12\x16\n" +
+	"\x06folder\x18\b \x01(\bR\x06folder\"\xe9\x01\n" +
 	"\x06Commit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +

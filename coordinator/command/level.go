@@ -1,6 +1,9 @@
 package command
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Feature levels. The state holds the level of the cluster. What a level adds is used only from then on, so that nodes
 // with the program before it can still apply the log.
@@ -11,19 +14,29 @@ const (
 	LevelComparisons = 2
 	// LevelJobVersions adds the coordinator's version to CreateJob, so that an upgrade does not change provenance.
 	LevelJobVersions = 3
+	// LevelFolders adds folders as results and inputs, notes of attempts, and definitions of definition.LevelFolders.
+	LevelFolders = 4
 
-	newestLevel = LevelJobVersions
+	newestLevel = LevelFolders
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.GetPublishDefinition().GetNeedsFolders(), len(c.facts().GetNotes()) > 0:
+		return LevelFolders
 	case c.GetCreateJob().GetCoordinatorVersion() != "":
 		return LevelJobVersions
 	case c.GetRecordComparison() != nil:
 		return LevelComparisons
 	}
 	return LevelFirst
+}
+
+// facts returns what a command reports about an attempt, or nil.
+func (c *Command) facts() *Facts {
+	return cmp.Or(c.GetReportAttempt().GetFacts(), c.GetCommit().GetFacts(), c.GetFailAttempt().GetFacts(),
+		c.GetCloseAttempt().GetFacts())
 }
 
 // Check fails if this program does not know the level.

@@ -75,6 +75,7 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	d, body := bundle.Definition, c.GetPublishDefinition()
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
+	body.NeedsFolders = d.Level() >= definition.LevelFolders
 	for _, f := range bundle.Files {
 		if err := s.store(ctx, f.SHA256, f.Data); err != nil {
 			return fmt.Errorf("store %s of %s: %w", f.Path, d.Name, err)

@@ -119,7 +119,7 @@ const softwarePrefix = "software:"
 // Features returns what the jobs of a definition need in addition to numbers, for the field features of their
 // resources: siteapi.Feature… and versions of software.
 func Features(d *definition.Definition) []string {
-	var all []string
+	all := siteapi.FeatureLevels(d.Level())
 	if d.Run.Launcher == "mpi" {
 		all = append(all, siteapi.FeatureMPI)
 	}

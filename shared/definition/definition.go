@@ -19,8 +19,8 @@ import (
 	"consort/shared/config"
 )
 
-// Format is the version of the definition format that this package reads.
-const Format = 1
+// Format is the newest version of the definition format. This package reads all versions from 1.
+const Format = 2
 
 var (
 	// ErrMissingOutput is returned if the working directory lacks a required output, or if it is not a regular file. The
@@ -147,6 +147,7 @@ type Input struct {
 	Default      string       `toml:"default" json:"default,omitempty"`
 	MaxSize      config.Size  `toml:"max_size" json:"max_size,omitempty"` // of one file; 0: the server's limit
 	Unpack       bool         `toml:"unpack" json:"unpack,omitempty"`
+	Writable     bool         `toml:"writable" json:"writable,omitempty"`
 	File         string       `toml:"file" json:"file"` // path; ends in "/" for several files
 	From         []Source     `toml:"from" json:"from"`
 	URL          string       `toml:"url" json:"url,omitempty"` // template for source "id", with {ID}

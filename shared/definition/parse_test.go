@@ -156,7 +156,7 @@ name = "raw"
 }
 
 func TestAllErrorsTogether(t *testing.T) {
-	_, err := Parse("se/definition.toml", []byte(`format = 2
+	_, err := Parse("se/definition.toml", []byte(`format = 3
 name = "Bad Name"
 version = "v1"
 titel = "x"
@@ -178,7 +178,7 @@ script = "go.sh"
 name = "provx"
 file = "a.txt"
 `))
-	want := `se/definition.toml:1: format: unknown format 2; supported: 1
+	want := `se/definition.toml:1: format: unknown format 3; supported: 1 to 2
 se/definition.toml:2: name: must be lower-case words joined by hyphens, such as "source-extractor", at most 48 characters
 se/definition.toml:3: version: must be one to three numbers joined by dots, such as "1.2.0"
 se/definition.toml:4: titel: unknown key; allowed: format, name, version, aliases, title, description, type, subtype, doc, cite, licence, people, files, config, software, duration, retention, retry, output, resources, parameter, input, run
@@ -218,7 +218,7 @@ func TestErrors(t *testing.T) {
 			"[[parameter]]\nname='s'\nsecret=true\n[[input]]\nname='i'\n"
 	}
 	for _, c := range []struct{ text, want string }{
-		{"", "definition.toml: format: must be set: format = 1"},
+		{"", "definition.toml: format: must be set: format = 2"},
 		{"aliases = ['X']\n" + with(""), `aliases[0]: "X" is a duplicate (upper and lower case are the same)`},
 		{"cite = ['foo']\n" + with(""), `cite[0]: must begin with bibcode:, doi: or ascl:`},
 		{"doc = 'javascript:x'\n" + with(""), `doc: must be an http or https address`},

@@ -69,8 +69,8 @@ func (l *lint) checkIdentity(d *Definition) {
 	switch {
 	case d.Format == 0:
 		l.add("format", "must be set: format = %d", Format)
-	case d.Format != Format:
-		l.add("format", "unknown format %d; supported: %d", d.Format, Format)
+	case d.Format < 1 || d.Format > Format:
+		l.add("format", "unknown format %d; supported: 1 to %d", d.Format, Format)
 	}
 
 	if !ids.ValidName(d.Name) {

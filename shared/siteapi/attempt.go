@@ -38,6 +38,8 @@ type Facts struct {
 	Image        string     `json:"image,omitempty"`  // digest of the container image in which the code runs
 	Software     []Software `json:"software,omitempty"`
 	Configs      []Config   `json:"configs,omitempty"` // at most MaxConfigs
+	// Notes tell the user what was left out, renamed, cut or ended. There are at most MaxNotes, of one line each.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not
@@ -151,7 +153,8 @@ type ManifestPart struct {
 	Files []ManifestFile `json:"files"`
 }
 
-// ManifestFile is one output file.
+// ManifestFile is one output file, or a folder: then Path ends in "/", and there is no SHA256, size or proof. A folder
+// is listed if it matches an output itself, or if it is empty.
 type ManifestFile struct {
 	Output      string `json:"output"` // id of the result in the definition
 	Path        string `json:"path"`

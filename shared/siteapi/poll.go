@@ -2,7 +2,10 @@ package siteapi
 
 import (
 	"iter"
+	"strconv"
 	"time"
+
+	"consort/shared/definition"
 )
 
 // EnrolRequest registers the site's public key. It needs a one-time token from the coordinator's administrator.
@@ -79,6 +82,19 @@ const (
 	FeatureContainer = "container" // can run a code in a container image
 	FeatureUnpack    = "unpack"    // can unpack inputs
 )
+
+// FeatureLevelPrefix and a number are the feature of an agent that runs definitions of that level; see
+// definition.Definition.Level. Agents of the first level do not name it.
+const FeatureLevelPrefix = "level "
+
+// FeatureLevels returns the features of an agent of a level, which are also those that a definition of it needs.
+func FeatureLevels(level int) []string {
+	var all []string
+	for n := definition.LevelFirst + 1; n <= level; n++ {
+		all = append(all, FeatureLevelPrefix+strconv.Itoa(n))
+	}
+	return all
+}
 
 // AcceptRule is one rule of the site's policy. A job is allowed if it matches all fields of one rule; an empty field
 // matches every job. The coordinators use the rules to choose a site. The agent checks its policy again when it gets

@@ -69,6 +69,8 @@ const (
 	MaxLog          = 64 << 20         // bytes of a stored log; only the start and the end of a longer one are stored
 	MaxProvenance   = 8 << 20          // bytes of a LogProvenance; a longer one is not stored at all
 	MaxConfigs      = 100              // configuration files in Facts
+	MaxNotes        = 20               // notes in Facts
+	MaxNote         = 600              // bytes of one note
 	MaxTags         = 20               // tags of a site
 	TokenLife       = 2 * time.Minute  // validity of the JWT that an agent signs
 )

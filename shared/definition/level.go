@@ -1,0 +1,28 @@
+package definition
+
+import (
+	"slices"
+	"strings"
+)
+
+// Levels of the programs that read a definition. A definition that uses a key or a form of a level is stored only by
+// coordinators of that level, and its jobs go only to agents of that level.
+const (
+	// LevelFirst is the level of the first release.
+	LevelFirst = 1
+	// LevelFolders adds format 2, "writable", "**" in outputs, and folders and patterns in "files".
+	LevelFolders = 2
+
+	// KnownLevel is the level of this program.
+	KnownLevel = LevelFolders
+)
+
+// Level returns the lowest level of a program that runs the definition correctly.
+func (d *Definition) Level() int {
+	if d.Format >= 2 ||
+		slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.Writable }) ||
+		slices.ContainsFunc(d.Outputs, func(o Output) bool { return strings.Contains(o.File, "**") }) {
+		return LevelFolders
+	}
+	return LevelFirst
+}
