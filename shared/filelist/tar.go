@@ -1,0 +1,216 @@
+package filelist
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// TarType is the media type of a tar file that stands for the folder with its content.
+const TarType = "application/vnd.consort.folder+tar"
+
+// ErrBadTar is returned for a tar file that is damaged, or has something else than files and folders.
+var ErrBadTar = errors.New("not a tar file of files and folders")
+
+const tarBlock = 512
+
+// File is an open file.
+type File interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// Tar is a tar file that is made while it is read, from any offset. So a transfer can be repeated without a copy.
+type Tar struct {
+	entries []Entry
+	root    string
+	starts  []int64 // of each entry's header, and of the end mark
+	open    func(Entry) (File, error)
+
+	mu      sync.Mutex
+	current int // the entry of header and file
+	header  []byte
+	file    File
+}
+
+// NewTar returns the tar file of the entries below root, a path with "/" at its end or "". The caller closes it.
+func NewTar(entries []Entry, root string, open func(Entry) (File, error)) (*Tar, error) {
+	t := &Tar{root: root, starts: []int64{0}, open: open, current: -1}
+	for _, e := range entries {
+		if e.Path == root {
+			continue
+		}
+		header, err := t.headerOf(e)
+		if err != nil {
+			return nil, err
+		}
+		end := t.starts[len(t.entries)] + int64(len(header)) + (e.Size+tarBlock-1)/tarBlock*tarBlock
+		t.entries, t.starts = append(t.entries, e), append(t.starts, end)
+	}
+	return t, nil
+}
+
+func (t *Tar) headerOf(e Entry) ([]byte, error) {
+	h := &tar.Header{Name: strings.TrimPrefix(e.Path, t.root), Size: e.Size, Mode: 0o644, ModTime: time.Unix(1, 0)}
+	if IsFolder(e.Path) {
+		h.Typeflag, h.Mode = tar.TypeDir, 0o755
+	}
+	var b bytes.Buffer
+	err := tar.NewWriter(&b).WriteHeader(h)
+	return b.Bytes(), err
+}
+
+// Size returns the bytes of the tar file.
+func (t *Tar) Size() int64 { return t.starts[len(t.entries)] + 2*tarBlock }
+
+// ReadAt implements io.ReaderAt.
+func (t *Tar) ReadAt(p []byte, offset int64) (n int, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for n < len(p) && err == nil {
+		var more int
+		more, err = t.readPiece(p[n:], offset+int64(n))
+		n += more
+	}
+	return n, err
+}
+
+// readPiece reads from one header, one file, or the zeros after it.
+func (t *Tar) readPiece(p []byte, offset int64) (int, error) {
+	zeros := func(end int64) int {
+		p = p[:min(int64(len(p)), end-offset)]
+		clear(p)
+		return len(p)
+	}
+	i, _ := slices.BinarySearch(t.starts, offset+1)
+	switch i--; {
+	case offset >= t.Size():
+		return 0, io.EOF
+	case i == len(t.entries):
+		return zeros(t.Size()), nil
+	}
+	if err := t.moveTo(i); err != nil {
+		return 0, err
+	}
+
+	e, at := t.entries[i], offset-t.starts[i]
+	if at < int64(len(t.header)) {
+		return copy(p, t.header[at:]), nil
+	}
+	if at -= int64(len(t.header)); at >= e.Size {
+		return zeros(t.starts[i+1]), nil
+	}
+	p = p[:min(int64(len(p)), e.Size-at)]
+	n, err := t.file.ReadAt(p, at)
+	if n == len(p) {
+		return n, nil
+	}
+	if err == io.EOF {
+		err = fmt.Errorf("%s became shorter while it was read", e.Path)
+	}
+	return n, err
+}
+
+func (t *Tar) moveTo(i int) (err error) {
+	if i == t.current {
+		return nil
+	}
+	if err = t.closeFile(); err == nil {
+		t.header, err = t.headerOf(t.entries[i])
+	}
+	if err != nil {
+		return err
+	}
+	if t.entries[i].Size > 0 {
+		file, err := t.open(t.entries[i])
+		if err != nil {
+			return err
+		}
+		t.file = file
+	}
+	t.current = i
+	return nil
+}
+
+func (t *Tar) closeFile() (err error) {
+	if t.file != nil {
+		err = t.file.Close()
+	}
+	t.file, t.current = nil, -1
+	return err
+}
+
+// Close closes the file that was read last.
+func (t *Tar) Close() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.closeFile()
+}
+
+// ReadTar returns the list of a tar file as the content of a folder with a name. store gets each file. It must set the
+// SHA256 of the entry, at the latest when wait returns, which is called once at the end.
+func ReadTar(r io.Reader, name string, store func(*Entry, io.Reader) error, wait func() error) (List, error) {
+	found, err := readEntries(tar.NewReader(r), name, store)
+	if err = errors.Join(wait(), err); err != nil {
+		return nil, err
+	}
+
+	hasContent := map[string]bool{}
+	for _, e := range found {
+		for dir := path.Dir(strings.TrimSuffix(e.Path, "/")); dir != "." && !hasContent[dir+"/"]; dir = path.Dir(dir) {
+			hasContent[dir+"/"] = true
+		}
+	}
+	entries := []Entry{{Path: name + "/"}}
+	for _, e := range found {
+		if !hasContent[e.Path] {
+			entries = append(entries, *e)
+		}
+	}
+	return New(entries)
+}
+
+func readEntries(archive *tar.Reader, name string, store func(*Entry, io.Reader) error) (found []*Entry, _ error) {
+	for files := 0; ; {
+		h, err := archive.Next()
+		if err == io.EOF {
+			return found, nil
+		}
+		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // CheckPath has the better message
+			return nil, fmt.Errorf("%w: %w", ErrBadTar, err)
+		}
+		inside := strings.TrimSuffix(strings.TrimPrefix(h.Name, "./"), "/")
+		if h.Typeflag == tar.TypeXGlobalHeader || h.Typeflag == tar.TypeDir && (inside == "" || inside == ".") {
+			continue
+		}
+		e := &Entry{Path: name + "/" + inside}
+		if err := CheckPath(e.Path); err != nil {
+			return nil, fmt.Errorf("%.200q: %w", h.Name, err)
+		}
+
+		switch h.Typeflag {
+		case tar.TypeDir:
+			e.Path += "/"
+		case tar.TypeReg, tar.TypeGNUSparse:
+			e.Size = h.Size
+			files++
+		default:
+			return nil, fmt.Errorf("%w: %.200q is a link or a special file", ErrBadTar, h.Name)
+		}
+		if found = append(found, e); files > MaxFiles || len(found)-files > MaxFiles {
+			return nil, ErrTooMany
+		}
+		if !IsFolder(e.Path) {
+			if err := store(e, archive); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
