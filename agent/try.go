@@ -19,6 +19,7 @@ import (
 	"consort/agent/policy"
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
@@ -37,6 +38,7 @@ type TryJob struct {
 type TryFile struct {
 	Input, Name string
 	Content     *io.SectionReader
+	Folder      bool // Content is a tar file with the content of a folder
 }
 
 // Try runs a job as a site with the batch system local does, but without a sandbox: the code is the caller's own. See
@@ -149,9 +151,29 @@ func (job *TryJob) input(cache *staging.Cache, name string, ref definition.Refer
 	case definition.FromUpload:
 		i, _ := strconv.Atoi(ref.Ref) // made by references
 		in.FileName = job.Files[i].Name
+		if job.Files[i].Folder {
+			return job.addFolder(cache, in, job.Files[i].Content)
+		}
 		in.SHA256, in.Size, err = addToCache(cache, job.Files[i].Content)
 	default:
 		err = fmt.Errorf("%.100q needs a server; give a file or a URL", ref.Ref)
+	}
+	return in, err
+}
+
+// addFolder puts the files of a folder and their list into the cache, and completes the input.
+func (job *TryJob) addFolder(cache *staging.Cache, in siteapi.Input, archive io.Reader) (siteapi.Input, error) {
+	d := job.Bundle.Definition
+	if problem := d.FolderProblem(d.Input(in.Name)); problem != "" {
+		return in, fmt.Errorf("%s is a folder, and %s", in.FileName, problem)
+	}
+	list, err := filelist.ReadTar(archive, in.FileName, func(e *filelist.Entry, r io.Reader) (err error) {
+		e.SHA256, _, err = addToCache(cache, r)
+		return err
+	}, func() error { return nil })
+	if err == nil {
+		in.Size = list.Size()
+		in.SHA256, in.ListSize, err = addToCache(cache, bytes.NewReader(list.Text()))
 	}
 	return in, err
 }

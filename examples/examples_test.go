@@ -101,7 +101,7 @@ func (s *site) outputs(t *testing.T) map[string]string {
 		t.Fatalf("exit code %d: %s", s.code, s.stderr)
 	}
 	values, _ := s.Definition.Check(nil, false)
-	matches, err := s.Definition.MatchOutputs(os.DirFS(s.dir), values)
+	matches, err := s.Definition.MatchOutputs(definition.WorkFolder{FS: os.DirFS(s.dir)}, values)
 	if err != nil {
 		t.Fatalf("outputs: %v", err)
 	}
@@ -308,7 +308,7 @@ func TestProbe(t *testing.T) {
 func TestMany(t *testing.T) {
 	for _, c := range []struct{ n, size int }{{1, 0}, {3, 5}, {200, 70000}} {
 		s := run(t, "many", map[string][]string{"n": {fmt.Sprint(c.n)}, "size": {fmt.Sprint(c.size)}}, nil)
-		matches, err := s.Definition.MatchOutputs(os.DirFS(s.dir), definition.Values{})
+		matches, err := s.Definition.MatchOutputs(definition.WorkFolder{FS: os.DirFS(s.dir)}, definition.Values{})
 		if err != nil || s.code != 0 {
 			t.Fatalf("exit code %d, %v", s.code, err)
 		}

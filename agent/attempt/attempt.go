@@ -9,6 +9,7 @@
 //
 //   - attempt.go: from stage to stage, and what happens after an error
 //   - prepare.go, inputs.go: the site's policy, and everything that is on disk before the job is submitted
+//   - inputfolder.go, inputnames.go: inputs that are folders, and the names of inputs
 //   - data.go: inputs that are at the site already
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
@@ -75,12 +76,12 @@ type Attempt struct {
 	noSpace  bool // see WaitsForDisk
 
 	// Used by the goroutine of Run only.
-	recovered       bool     // an earlier process may have done more than is in the journal
-	unanswered      bool     // the last submit had no answer
-	submittedAgain  bool     // see submitAgain
-	foundOutputs    []output // nil: not searched yet
-	uploadBegun     bool     // by this process
-	awayNode        string   // could not complete the last upload
+	recovered       bool       // an earlier process may have done more than is in the journal
+	unanswered      bool       // the last submit had no answer
+	submittedAgain  bool       // see submitAgain
+	foundOutputs    []sentFile // nil: not searched yet
+	uploadBegun     bool       // by this process
+	awayNode        string     // could not complete the last upload
 	uploadStall     stallMeter
 	slow            slowState
 	incompleteTries int // how often sendIncompleteOutputs has failed

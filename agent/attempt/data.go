@@ -61,7 +61,7 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 	switch {
 	case in.def.Unpack:
 		err = a.unpackInput(ctx, in, f)
-	case !a.rt.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
+	case in.def.Writable, !a.rt.Sandboxed && (staging.CanChange(f.Name()) || staging.CanChange(filepath.Dir(f.Name()))):
 		// Through a link, a code that updates its input would change the site's file.
 		err = a.copyInput(ctx, in, f)
 	default:
@@ -92,14 +92,14 @@ const maxKeptResults = 1000
 
 // keepResults copies outputs to the cache, for jobs that have them as inputs. It is called before the commit, because
 // such a job can arrive right after it. The attempt does not depend on its success.
-func (a *Attempt) keepResults(ctx context.Context, files []siteapi.ManifestFile) {
+func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 	room := a.rt.Cache.RoomForResults()
 	for _, m := range files[:min(len(files), maxKeptResults)] {
-		if m.Size > room {
+		if m.Size > room || m.SHA256 == "" {
 			continue
 		}
 		room -= m.Size
-		f, _, err := a.dir.open(filepath.Join(a.dir.work(), m.Path))
+		f, _, err := a.dir.open(filepath.Join(a.dir.work(), m.localPath()))
 		if err == nil {
 			err = errors.Join(a.rt.Cache.Keep(ctx, m.SHA256, m.Size, f), f.Close())
 		}

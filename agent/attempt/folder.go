@@ -70,6 +70,7 @@ const (
 	stdoutFile  = "stdout"
 	stderrFile  = "stderr"
 	paramsFile  = "params.json"
+	inputsFile  = "inputs.json"
 	secretsFile = "secrets.json"
 	errorFile   = "error"
 )

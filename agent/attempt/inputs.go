@@ -22,8 +22,9 @@ import (
 
 // placedInputs are the inputs in the working directory.
 type placedInputs struct {
-	paths     map[string][]string // by role, relative to the working directory
-	transfers []siteapi.Transfer  // in the order of the lease
+	paths       map[string][]string // by role, relative to the working directory
+	transfers   []siteapi.Transfer  // in the order of the lease
+	withEndings []string            // the paths of read-only inputs that keep their endings
 
 	// dataFolders are the folders of this machine that inputs link to, as absolute paths without links. The code must
 	// see them at the same paths, read-only.
@@ -39,7 +40,16 @@ type input struct {
 	path       string // in the working directory, absolute
 
 	transfer   siteapi.Transfer
-	dataFolder string // that path links to; empty: it is no link
+	dataFolder string   // that path links to; empty: it is no link
+	sourceName string   // that a download came with
+	items      []string // of a folder whose items count one by one, relative to path
+}
+
+func (in *input) mode() os.FileMode {
+	if in.def.Writable {
+		return 0o644
+	}
+	return 0o444
 }
 
 // placeInputs puts the inputs into the working directory.
@@ -55,8 +65,11 @@ func (a *Attempt) placeInputs(
 			return nil,
 				failf(definition.ClassSiteTransient, "the lease has an input %q, which the definition does not have", in.Name)
 		}
-		at := inputPath(def, in, i)
-		placed.paths[def.Name] = append(placed.paths[def.Name], at)
+		at := arrivalPath(i)
+		if bundle.Definition.Format < 2 {
+			at = inputPath(def, in, i)
+			placed.paths[def.Name] = append(placed.paths[def.Name], at)
+		}
 		all = append(all, &input{
 			Input: in, def: def, permission: &permission, budget: budget, path: filepath.Join(a.dir.work(), at),
 		})
@@ -69,6 +82,11 @@ func (a *Attempt) placeInputs(
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
+	}
+	if bundle.Definition.Format >= 2 {
+		if err := a.nameInputs(bundle, all, placed); err != nil {
+			return nil, preparationFailure(err)
+		}
 	}
 
 	for _, in := range all {
@@ -83,6 +101,9 @@ func (a *Attempt) placeInputs(
 func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 	in.transfer = siteapi.Transfer{
 		Name: in.Name, Files: 1, Protocol: "https", Start: now(), Bytes: in.Size, SHA256: in.SHA256,
+	}
+	if in.ListSize > 0 {
+		return a.placeFolder(ctx, in)
 	}
 	if in.URL == "" {
 		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
@@ -126,7 +147,7 @@ func (a *Attempt) copyInput(ctx context.Context, in *input, src *os.File) error 
 	if err != nil {
 		return err
 	}
-	return errors.Join(staging.CopyVerified(ctx, dst, src, in.transfer.SHA256), dst.Chmod(0o444), dst.Close())
+	return errors.Join(staging.CopyVerified(ctx, dst, src, in.transfer.SHA256), dst.Chmod(in.mode()), dst.Close())
 }
 
 func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) error {
@@ -135,7 +156,11 @@ func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) erro
 		return err
 	}
 	defer dst.Close()
-	return unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
+	err = unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
+	if err == nil && in.def.Writable {
+		err = makeWritable(dst)
+	}
+	return err
 }
 
 // placeFailure returns what an error in placing an input means for the attempt, or nil if there is no error.
@@ -157,8 +182,8 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 	return preparationFailure(err)
 }
 
-// inputPath returns the path of an input in the working directory. A directory for several inputs keeps the users'
-// file names, made safe and with a number in front.
+// inputPath returns the path of an input in the working directory, in format 1. A directory for several inputs keeps
+// the users' file names, made safe and with a number in front.
 func inputPath(def *definition.Input, in siteapi.Input, number int) string {
 	if !strings.HasSuffix(def.File, "/") {
 		return def.File

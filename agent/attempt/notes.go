@@ -3,6 +3,12 @@ package attempt
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
+
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
 )
 
 // notef tells the job's user, in one line, about something that was left out, renamed, cut or ended. A step may be
@@ -13,5 +19,78 @@ func (a *Attempt) notef(format string, args ...any) {
 	defer a.mu.Unlock()
 	if !slices.Contains(a.data.Facts.Notes, note) {
 		a.data.Facts.Notes = append(slices.Clip(a.data.Facts.Notes), note)
+	}
+}
+
+// noteList adds one note about any number of things. It returns false if it had to leave some out; then the note ends
+// with their number and the text rest.
+func (a *Attempt) noteList(about string, things []string, rest string) (complete bool) {
+	const roomForRest = 100
+	if len(things) == 0 {
+		return true
+	}
+	n, size := 0, len(about)
+	for n < len(things) && size+len(things[n])+len(", ") <= siteapi.MaxNote-roomForRest {
+		n, size = n+1, size+len(things[n])+len(", ")
+	}
+	switch list := strings.Join(things[:n], ", "); n {
+	case len(things):
+		a.notef("%s: %s", about, list)
+	case 0:
+		a.notef("%s: %d, too long for this place%s", about, len(things), rest)
+	default:
+		a.notef("%s: %s and %d more%s", about, list, len(things)-n, rest)
+	}
+	return n == len(things)
+}
+
+// maxOutputNotes leaves room for other notes.
+const maxOutputNotes = siteapi.MaxNotes / 2
+
+// noteOutputs names the paths that are not delivered, or under another name. If the notes have no room for all, the
+// whole list is added to the code's standard error.
+func (a *Attempt) noteOutputs(matches []definition.Match) {
+	const rest = "; the end of the standard error lists all"
+	var topics []string
+	things, seen := map[string][]string{}, map[[2]string]bool{}
+	add := func(topic, thing string) {
+		if things[topic] == nil {
+			topics = append(topics, topic)
+		}
+		if !seen[[2]string{topic, thing}] {
+			things[topic], seen[[2]string{topic, thing}] = append(things[topic], thing), true
+		}
+	}
+	for _, m := range matches {
+		for _, l := range m.LeftOut {
+			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
+		}
+		for _, f := range m.Files {
+			if f.Name != "" {
+				add("delivered under an escaped name", fmt.Sprintf("%q as %q", f.Name, f.Path))
+			}
+		}
+	}
+
+	before, complete := len(a.facts().Notes), true
+	for _, topic := range topics[:min(len(topics), maxOutputNotes)] {
+		complete = a.noteList(topic, things[topic], rest) && complete
+	}
+	if len(topics) > maxOutputNotes {
+		a.notef("more outputs were left out or renamed%s", rest)
+		complete = false
+	}
+	if complete || len(a.facts().Notes) == before { // the step is repeated
+		return
+	}
+
+	var list strings.Builder
+	for _, topic := range topics {
+		for _, thing := range things[topic] {
+			fmt.Fprintf(&list, "\nconsort: %s: %s", topic, thing)
+		}
+	}
+	if err := jobfile.Append(string(a.dir), a.dir.metaFile(stderrFile), list.String()+"\n"); err != nil {
+		a.notef("the list of outputs that were left out or renamed could not be added to the standard error")
 	}
 }

@@ -1,25 +1,30 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
+	"path/filepath"
 
 	"consort/agent/client"
 	"consort/agent/jobfile"
 	"consort/agent/policy"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
 
-// output is a declared output that the job has written.
-type output struct {
-	name, path, contentType string
-	size                    int64
+// sentFile is a line of the manifest. Before the upload, it has no hash.
+type sentFile struct {
+	siteapi.ManifestFile
+	Local []byte `json:"local,omitempty"` // in the working directory, if it differs from Path; may be no UTF-8
 }
 
+func (f *sentFile) localPath() string { return cmp.Or(string(f.Local), f.Path) }
+
 // findOutputs returns the outputs of the job, or a Failure if a required one is missing or a limit is exceeded.
-func (a *Attempt) findOutputs(ctx context.Context) ([]output, error) {
+func (a *Attempt) findOutputs(ctx context.Context) ([]sentFile, error) {
 	if a.foundOutputs != nil {
 		return a.foundOutputs, nil
 	}
@@ -46,45 +51,70 @@ func (a *Attempt) findOutputs(ctx context.Context) ([]output, error) {
 	return all, nil
 }
 
-// matchOutputs finds the declared outputs in the working directory. missing describes what the definition requires
-// and the directory does not have.
-func (a *Attempt) matchOutputs(d *definition.Definition) (all []output, missing, err error) {
-	given, err := a.placeholderValues(d, a.lease.Parameters, false)
+// matchOutputs finds the declared outputs in the working directory, and notes what cannot be delivered. missing
+// describes what the definition requires and the directory does not have.
+func (a *Attempt) matchOutputs(d *definition.Definition) (all []sentFile, missing, err error) {
+	var matches []definition.Match
+	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
+		matches, missing = d.MatchOutputs(work, values)
+	})
 	if err != nil {
 		return nil, nil, err
 	}
-
-	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
-	switch {
-	case errors.Is(err, jobfile.ErrIrregular):
-		return nil, nil, failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, nil,
-			failf(definition.ClassLost, "site %s does not have the folder with the job's files any more", a.rt.Site)
-	case err != nil:
-		return nil, nil, preparationFailure(err)
+	if errors.Is(missing, definition.ErrUnreadable) {
+		return nil, nil, failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, missing)
 	}
-	defer root.Close()
+	a.noteOutputs(matches)
 
-	matches, missing := d.MatchOutputs(root.FS(), given.Values)
-	all = []output{}
+	all = []sentFile{}
 	for _, m := range matches {
-		contentType := ""
-		if o := d.Output(m.Output); o != nil {
-			contentType = o.ContentType
-		}
 		for _, f := range m.Files {
-			all = append(all, output{m.Output, f.Path, contentType, f.Size})
+			line := siteapi.ManifestFile{Output: m.Output, Path: f.Path, Size: f.Size}
+			if !filelist.IsFolder(f.Path) {
+				line.ContentType = d.Output(m.Output).TypeOf(f.Path)
+			}
+			all = append(all, sentFile{line, []byte(cmp.Or(f.Target, f.Name))})
 		}
 	}
 	return all, missing, nil
 }
 
+// readWork calls read with the working directory and the values of the parameters.
+func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFolder, definition.Values)) error {
+	given, err := a.placeholderValues(d, a.lease.Parameters, false)
+	if err != nil {
+		return err
+	}
+
+	root, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	switch {
+	case errors.Is(err, jobfile.ErrIrregular):
+		return failf(definition.ClassDefinition, "the code replaced its working directory or made it unreadable")
+	case errors.Is(err, fs.ErrNotExist):
+		return failf(definition.ClassLost, "site %s does not have the folder with the job's files any more", a.rt.Site)
+	case err != nil:
+		return preparationFailure(err)
+	}
+	defer root.Close()
+
+	a.mu.Lock()
+	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.data.InputPaths}
+	a.mu.Unlock()
+	if real, err := filepath.EvalSymlinks(a.dir.work()); err == nil {
+		work.Paths = append(work.Paths, real)
+	}
+	read(work, given.Values)
+	return nil
+}
+
 // checkOutputLimits returns a Failure if the outputs exceed a limit of the user, the definition or the site.
-func (a *Attempt) checkOutputLimits(all []output) error {
+func (a *Attempt) checkOutputLimits(all []sentFile) error {
 	var bytes int64
+	count := 0
 	for _, o := range all {
-		bytes += o.size
+		if !filelist.IsFolder(o.Path) {
+			bytes, count = bytes+o.Size, count+1
+		}
 	}
 
 	files := definition.MaxOutputFiles
@@ -92,8 +122,8 @@ func (a *Attempt) checkOutputLimits(all []output) error {
 		files = min(files, a.lease.MaxFiles)
 	}
 
-	if len(all) > files {
-		return failf(definition.ClassQuota, "the job produced %d files; the limit is %d", len(all), files)
+	if count > files {
+		return failf(definition.ClassQuota, "the job produced %d files; the limit is %d", count, files)
 	}
 
 	if most := a.lease.MaxBytes; most > 0 && bytes > most {
@@ -152,7 +182,7 @@ func (a *Attempt) trySendIncomplete(ctx context.Context) (manifest, error) {
 	if err := a.checkOutputLimits(outputs); err != nil {
 		return manifest{}, err
 	}
-	var files []siteapi.ManifestFile
+	var files []sentFile
 	if files, err = a.sendOutputs(ctx, outputs); err != nil || len(files) == 0 {
 		return manifest{}, err
 	}

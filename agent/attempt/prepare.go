@@ -179,7 +179,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Placement = permission.Placement
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
-		d.Facts.Configs = configs
+		d.Facts.Configs, d.InputPaths = configs, in.withEndings
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions
 	}, nil
 }

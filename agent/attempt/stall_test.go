@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"consort/agent/staging"
+	"consort/shared/siteapi"
 )
 
 // deadPusher sends nothing until its context ends.
@@ -31,7 +32,7 @@ func TestStallMeter(t *testing.T) {
 			}
 			return 0
 		}
-		_, err := a.pushFiles(t.Context(), []output{{path: "answer.txt"}}, []int{0})
+		_, err := a.pushFiles(t.Context(), []sentFile{{ManifestFile: siteapi.ManifestFile{Path: "answer.txt"}}}, []int{0})
 		took := time.Since(begun)
 		var failure *Failure
 		if !errors.As(err, &failure) || failure.Class != "transfer" {

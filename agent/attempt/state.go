@@ -28,6 +28,7 @@ type entryData struct {
 	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
+	InputPaths    []string        `json:"inputPaths,omitempty"`    // see definition.WorkFolder
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"consort/agent/batch"
@@ -21,6 +22,8 @@ type Tried struct {
 	Command  []string           `json:"command"`
 	Software []siteapi.Software `json:"software,omitempty"`
 	Outputs  []TriedOutput      `json:"outputs"`
+	Notes    []string           `json:"notes,omitempty"`   // as a job would have them
+	NotKept  []string           `json:"notKept,omitempty"` // what the code left and no output matches; folders end in "/"
 }
 
 // TriedOutput is a file of a declared output.
@@ -66,7 +69,17 @@ func (a *Attempt) checkTried(ctx context.Context, end batch.Record, d *definitio
 		return err
 	}
 	for _, o := range outputs {
-		tried.Outputs = append(tried.Outputs, TriedOutput{o.name, filepath.Join(a.dir.work(), o.path), o.size})
+		tried.Outputs = append(tried.Outputs, TriedOutput{o.Output, a.dir.work() + "/" + o.Path, o.Size})
+	}
+	defer func() { tried.Notes = a.facts().Notes }()
+	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
+		matches, _ := d.MatchOutputs(work, values)
+		tried.NotKept = slices.DeleteFunc(d.NotKept(work, matches), func(p string) bool {
+			return p == siteapi.ProvenanceFile // it is kept with the logs
+		})
+	})
+	if err != nil {
+		return err
 	}
 	if err := a.failureOf(end, d); err != nil {
 		return err

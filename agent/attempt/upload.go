@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -33,7 +32,7 @@ func (a *Attempt) upload(ctx context.Context) error {
 		}
 	}
 
-	var files []siteapi.ManifestFile
+	var files []sentFile
 	var logs []siteapi.Log
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
@@ -74,8 +73,8 @@ func (a *Attempt) asLostOutputs(err error) error {
 }
 
 // sendOutputs sends and seals the files, and adds the transfer to the facts.
-func (a *Attempt) sendOutputs(ctx context.Context, outputs []output) ([]siteapi.ManifestFile, error) {
-	begun := now()
+func (a *Attempt) sendOutputs(ctx context.Context, lines []sentFile) ([]sentFile, error) {
+	begun, outputs := now(), distinctFiles(lines)
 	files, err := a.pushAndSeal(ctx, outputs, a.recovered || a.uploadBegun)
 	var pause retry.Backoff
 	for errors.Is(err, staging.ErrMoved) || client.IsAway(err) {
@@ -97,7 +96,7 @@ func (a *Attempt) sendOutputs(ctx context.Context, outputs []output) ([]siteapi.
 		sent.Bytes += f.Size
 	}
 
-	return files, a.save(a.stage(), a.rt.Journal.PutUnsynced, func(d *entryData) {
+	return withHashes(lines, files), a.save(a.stage(), a.rt.Journal.PutUnsynced, func(d *entryData) {
 		in := slices.DeleteFunc(slices.Clone(d.Facts.Transfers), func(t siteapi.Transfer) bool { return t.Out })
 		d.Facts.Transfers = append(in, sent)
 	})
@@ -117,17 +116,17 @@ func (a *Attempt) setUploadNode(node string) error {
 }
 
 // pushAndSeal sends the files until one coordinator has sealed all of them. With resume, it may have some already.
-func (a *Attempt) pushAndSeal(ctx context.Context, outputs []output, resume bool) ([]siteapi.ManifestFile, error) {
+func (a *Attempt) pushAndSeal(ctx context.Context, outputs []sentFile, resume bool) ([]siteapi.ManifestFile, error) {
 	files := make([]siteapi.ManifestFile, len(outputs))
 	index := map[string]int{}
 	todo := make([]int, len(outputs))
 	for i, o := range outputs {
-		files[i] = siteapi.ManifestFile{Output: o.name, Path: o.path, Size: o.size, ContentType: o.contentType}
-		index[o.path], todo[i] = i, i
+		files[i] = siteapi.ManifestFile{Path: o.Path, Size: o.Size}
+		index[o.Path], todo[i] = i, i
 	}
 
 	if resume {
-		left, sealed, err := a.findUnsent(ctx, files)
+		left, sealed, err := a.findUnsent(ctx, outputs, files)
 		if err != nil {
 			return nil, err
 		}
@@ -187,7 +186,9 @@ func (a *Attempt) refusedFiles(bad []siteapi.BadFile, index map[string]int) ([]i
 // findUnsent returns the files that the coordinator does not have from an earlier try, and fills in the hashes of the
 // others. If the files are sealed already, because the answer to a seal was lost, they cannot change any more. Then
 // the manifest gets size and hash from the coordinator, even if the files of the site have changed.
-func (a *Attempt) findUnsent(ctx context.Context, files []siteapi.ManifestFile) (todo []int, sealed bool, err error) {
+func (a *Attempt) findUnsent(
+	ctx context.Context, outputs []sentFile, files []siteapi.ManifestFile,
+) (todo []int, sealed bool, err error) {
 	for start := 0; start < len(files); start += siteapi.MaxOffsetPaths {
 		some := files[start:min(start+siteapi.MaxOffsetPaths, len(files))]
 		paths := make([]string, len(some))
@@ -203,7 +204,7 @@ func (a *Attempt) findUnsent(ctx context.Context, files []siteapi.ManifestFile) 
 		}
 		sealed = sealed || there.Sealed
 		for i := range some {
-			same, err := a.isUploaded(ctx, &some[i], there)
+			same, err := a.isUploaded(ctx, outputs[start+i].localPath(), &some[i], there)
 			if err != nil {
 				return nil, false, err
 			}
@@ -216,7 +217,9 @@ func (a *Attempt) findUnsent(ctx context.Context, files []siteapi.ManifestFile) 
 }
 
 // isUploaded reports whether the coordinator has all of a file, and then completes the file's entry in the manifest.
-func (a *Attempt) isUploaded(ctx context.Context, f *siteapi.ManifestFile, there siteapi.OffsetResponse) (bool, error) {
+func (a *Attempt) isUploaded(
+	ctx context.Context, local string, f *siteapi.ManifestFile, there siteapi.OffsetResponse,
+) (bool, error) {
 	size, hash := there.Offsets[f.Path], there.SHA256[f.Path]
 	if there.Sealed {
 		f.Size, f.SHA256, f.Proof = size, hash, there.Proofs[f.Path]
@@ -226,7 +229,7 @@ func (a *Attempt) isUploaded(ctx context.Context, f *siteapi.ManifestFile, there
 		return false, nil
 	}
 	var err error
-	f.SHA256, err = a.dir.hash(ctx, filepath.Join(a.dir.work(), f.Path))
+	f.SHA256, err = a.dir.hash(ctx, filepath.Join(a.dir.work(), local))
 	return f.SHA256 == hash, err
 }
 
@@ -252,13 +255,13 @@ func (dir folder) hash(ctx context.Context, path string) (string, error) {
 }
 
 // pushFiles sends some of the outputs over SFTP.
-func (a *Attempt) pushFiles(ctx context.Context, outputs []output, which []int) ([]staging.ManifestFile, error) {
+func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int) ([]staging.ManifestFile, error) {
 	up := staging.Upload{Job: a.lease.Job, Epoch: a.lease.Epoch, Node: a.uploadNode(), Avoid: a.awayNode}
 	a.awayNode = "" // only once: the site may reach no other node
 	for _, i := range which {
 		o := outputs[i]
 		up.Files = append(up.Files, staging.File{
-			Folder: string(a.dir), Local: filepath.Join(a.dir.work(), o.path), Remote: o.path, Size: o.size,
+			Folder: string(a.dir), Local: filepath.Join(a.dir.work(), o.localPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
 	// Push repeats Offsets after any error. So a final one, such as for a stale attempt, has to end the push.
@@ -311,75 +314,4 @@ func (a *Attempt) seal(ctx context.Context, manifest []siteapi.ManifestFile) ([]
 		manifest[i].Proof = answer.Proofs[i]
 	}
 	return answer.Bad, err
-}
-
-// previousOutputs returns the outputs that were sealed before. If the coordinators do not have them any more, all of
-// them must be sent again.
-func (a *Attempt) previousOutputs() (outputs []output, ok bool) {
-	if a.manifestSize() == 0 {
-		return nil, false
-	}
-	files, err := a.readManifest()
-	for _, f := range files {
-		if !fs.ValidPath(f.Path) {
-			return nil, false
-		}
-		outputs = append(outputs, output{name: f.Output, path: f.Path, contentType: f.ContentType, size: f.Size})
-	}
-	return outputs, err == nil
-}
-
-func (a *Attempt) manifestSize() int64 {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.data.ManifestSize
-}
-
-// readManifest returns the outputs that were sealed before. It reads no more than the agent has written, because a code
-// may have replaced the file.
-func (a *Attempt) readManifest() (files []siteapi.ManifestFile, err error) {
-	f, _, err := a.dir.open(a.dir.ownFile(manifestFile))
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	err = json.NewDecoder(io.LimitReader(f, a.manifestSize())).Decode(&files)
-	return files, err
-}
-
-// sendManifestThenCommit sends the manifest and prepares the commit. Until the commit, users do not see the outputs.
-func (a *Attempt) sendManifestThenCommit(ctx context.Context) error {
-	files, err := a.readManifest()
-	if err != nil {
-		a.logger.Warn("cannot read the manifest; sending the outputs again", "error", err)
-		return a.save(journal.Uploading, a.rt.Journal.PutUnsynced, nil)
-	}
-	sent, err := a.sendManifest(ctx, files)
-	if err != nil {
-		return err
-	}
-	return a.prepareCommit(ctx, sent)
-}
-
-// manifest identifies a manifest that was sent, in the last message about the attempt.
-type manifest struct {
-	parts int
-	hash  string
-}
-
-// sendManifest sends the list of outputs in parts.
-func (a *Attempt) sendManifest(ctx context.Context, files []siteapi.ManifestFile) (manifest, error) {
-	all := slices.Collect(slices.Chunk(files, siteapi.MaxManifestPart))
-	for i, part := range all {
-		answer, err := a.rt.Client.Manifest(ctx, a.Ref(), siteapi.ManifestPart{Part: i, Files: part})
-		if err != nil {
-			return manifest{}, err
-		}
-		if answer.Cancel && a.stage() != journal.Cancelling {
-			a.Cancel()
-			return manifest{}, errEndRequested
-		}
-		failpoint.Here("agent-between-manifest-parts")
-	}
-	return manifest{parts: len(all), hash: siteapi.ManifestHash(all)}, nil
 }

@@ -139,6 +139,25 @@ func Write(folder, path string, data []byte, mode fs.FileMode) error {
 	return replace(root, temp, name)
 }
 
+// Append adds a text to the regular file path, which is in an attempt's folder or below.
+func Append(folder, path, text string) error {
+	root, name, err := open(folder, path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() {
+		return fmt.Errorf("%s: %w", path, ErrIrregular)
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_APPEND|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
 // replace renames a file, also to the name of a folder.
 func replace(root *os.Root, from, to string) error {
 	err := root.Rename(from, to)

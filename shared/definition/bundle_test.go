@@ -182,13 +182,17 @@ func TestMatchOutputs(t *testing.T) {
 	if len(problems) > 0 {
 		t.Fatal(problems)
 	}
-	got, err := d.MatchOutputs(fsys, values)
+	got, err := d.MatchOutputs(WorkFolder{FS: fsys}, values)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []Match{
-		{"out", []MatchedFile{{"out.txt", 2}}}, {"images", []MatchedFile{{"b/1.fits", 1}, {"b/2.fits", 0}}},
-		{"notes", []MatchedFile{{"a.txt", 0}}}, {"named", []MatchedFile{{"img.dat", 3}}}, {"two", nil},
+		{Output: "out", Files: []MatchedFile{{Path: "out.txt", Size: 2}}},
+		{Output: "images", Files: []MatchedFile{{Path: "b/1.fits", Size: 1}, {Path: "b/2.fits"}}},
+		{Output: "notes", Files: []MatchedFile{{Path: "a.txt"}},
+			LeftOut: []LeftOut{{"dir.txt", "it is a folder, which needs format = 2 in the definition"}}},
+		{Output: "named", Files: []MatchedFile{{Path: "img.dat", Size: 3}}},
+		{Output: "two"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -200,7 +204,7 @@ func TestMatchOutputs(t *testing.T) {
 
 func TestMatchOutputsErrors(t *testing.T) {
 	d := mustParse(t, with(outputTables))
-	got, err := d.MatchOutputs(fstest.MapFS{"a.txt": {}, "two-1": {}, "two-2": {}, "two-3": {}}, Values{})
+	got, err := d.MatchOutputs(WorkFolder{FS: fstest.MapFS{"a.txt": {}, "two-1": {}, "two-2": {}, "two-3": {}}}, Values{})
 	if !errors.Is(err, ErrMissingOutput) || !strings.Contains(err.Error(), `output out: no file matches "out.txt"`) {
 		t.Errorf("missing: %v", err)
 	}
@@ -224,7 +228,7 @@ func TestMatchOutputsFollowsNoLinks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := d.MatchOutputs(os.DirFS(dir), Values{})
+	got, err := d.MatchOutputs(WorkFolder{FS: os.DirFS(dir)}, Values{})
 	if !errors.Is(err, ErrMissingOutput) || !strings.Contains(err.Error(), `"out.txt" is not a regular file`) {
 		t.Errorf("got %v", err)
 	}
@@ -240,7 +244,7 @@ func TestTooManyOutputFiles(t *testing.T) {
 	for i := range MaxOutputFiles + 1 {
 		fsys[fmt.Sprintf("b/%06d.fits", i)] = &fstest.MapFile{}
 	}
-	_, err := mustParse(t, with(outputTables)).MatchOutputs(fsys, Values{})
+	_, err := mustParse(t, with(outputTables)).MatchOutputs(WorkFolder{FS: fsys}, Values{})
 	if !errors.Is(err, ErrTooManyOutputs) {
 		t.Errorf("got %v", err)
 	}

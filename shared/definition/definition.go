@@ -28,6 +28,8 @@ var (
 	ErrMissingOutput = errors.New("a declared output is missing")
 	// ErrTooManyOutputs is returned if an output has more files than its multiplicity or MaxOutputFiles allows.
 	ErrTooManyOutputs = errors.New("more output files than allowed")
+	// ErrUnreadable is returned if the disk with the working directory has an error. Another try may succeed.
+	ErrUnreadable = errors.New("cannot read the working directory")
 	// ErrArgument is returned for a value that cannot be a program argument: it begins with "-", contains a NUL character
 	// or is too long.
 	ErrArgument = errors.New("a value cannot be a program argument")
@@ -148,10 +150,14 @@ type Input struct {
 	MaxSize      config.Size  `toml:"max_size" json:"max_size,omitempty"` // of one file; 0: the server's limit
 	Unpack       bool         `toml:"unpack" json:"unpack,omitempty"`
 	Writable     bool         `toml:"writable" json:"writable,omitempty"`
-	File         string       `toml:"file" json:"file"` // path; ends in "/" for several files
+	KeepEnding   bool         `toml:"keep_ending" json:"keep_ending,omitempty"`
+	File         string       `toml:"file" json:"file"` // path; ends in "/" for a folder in which files keep their names
 	From         []Source     `toml:"from" json:"from"`
 	URL          string       `toml:"url" json:"url,omitempty"` // template for source "id", with {ID}
 }
+
+// KeepsNames reports whether File is a folder, in which the files of the input are under their own names.
+func (in *Input) KeepsNames() bool { return strings.HasSuffix(in.File, "/") }
 
 // Run defines how the code is started.
 type Run struct {
@@ -222,6 +228,7 @@ type Output struct {
 	File         string       `toml:"file" json:"file,omitempty"`           // path, or pattern of path.Match
 	NameFrom     string       `toml:"name_from" json:"name_from,omitempty"` // parameter whose value is the path
 	ContentType  string       `toml:"content_type" json:"content_type"`
+	TypeByEnding bool         `toml:"-" json:"type_by_ending,omitempty"` // ContentType is the default; see TypeOf
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	DerivedFrom  []string     `toml:"derived_from" json:"derived_from,omitzero"` // nil: every Main input
 }
@@ -326,4 +333,15 @@ func (d *Definition) DerivedFrom(o *Output) []string {
 		}
 	}
 	return names
+}
+
+// FolderProblem returns why an input cannot take a folder, or "" if it can.
+func (d *Definition) FolderProblem(in *Input) string {
+	switch {
+	case d.Format < 2:
+		return "this code takes only files, because its definition has format 1; pack it, for example with tar"
+	case d.Run.Stdin == "{input."+in.Name+"}":
+		return "the code reads this input as its standard input"
+	}
+	return ""
 }

@@ -7,39 +7,52 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"consort/shared/filelist"
 )
 
 // MaxOutputFiles is the maximum number of output files of one job.
-const MaxOutputFiles = 100_000
+const MaxOutputFiles = filelist.MaxFiles
 
-// Match has the files that were found for one output.
+// WorkFolder is the working directory of a job that has ended.
+type WorkFolder struct {
+	FS     fs.FS    // should accept names that are not UTF-8
+	Paths  []string // absolute paths at which the code saw it, for the targets of links
+	Inputs []string // paths of read-only inputs that the definition does not fix
+}
+
+// Match has what was found for one output.
 type Match struct {
-	Output string // its name
-	Files  []MatchedFile
+	Output  string // its name
+	Files   []MatchedFile
+	LeftOut []LeftOut
 }
 
-// MatchedFile is a regular file in the working directory.
+// MatchedFile is a file or a folder of a result. A folder is listed if it matches itself, or if it is empty.
 type MatchedFile struct {
-	Path string // relative to the working directory, with "/"
-	Size int64  // bytes
+	Path   string // in the result, relative to the working directory; that of a folder ends in "/"
+	Size   int64  // bytes
+	Name   string // the path at the site, if it had to be escaped
+	Target string // the regular file to which the path leads, if there is a link on the way
 }
 
-// MatchOutputs finds the files of all outputs in the working directory fsys. The result has the order of the
-// definition; files are sorted by path.
-//
-// Each file belongs to one output only: the one with exactly that path, or the first one whose pattern matches. Inputs,
-// configuration files and files of the definition are never outputs, and neither are symbolic links.
-//
-// The error joins ErrMissingOutput and ErrTooManyOutputs for all outputs. The files found are returned in any case.
-func (d *Definition) MatchOutputs(fsys fs.FS, values Values) ([]Match, error) {
-	m := matcher{fsys: fsys, assigned: map[string]bool{}, isDir: map[string]bool{}, d: d}
-	for _, f := range d.Files {
-		m.assigned[f] = true
-	}
-	for _, c := range d.Config {
-		m.assigned[c.File] = true
-	}
+// LeftOut is a path that matches an output and is not delivered.
+type LeftOut struct {
+	Path string
+	Why  string // such as "it is a link"
+}
 
+// MatchOutputs finds the files of all outputs in the working directory. The result has the order of the definition;
+// files are sorted by path.
+//
+// Each path belongs to one output only: the one with exactly that path, or the first one whose pattern matches. But a
+// folder always has all its content. Read-only inputs, configuration files and files of the definition are never
+// outputs. In format 1, links and folders are left out.
+//
+// The error joins ErrMissingOutput and ErrTooManyOutputs for all outputs, or ErrUnreadable. The files that can be
+// delivered are returned in any case.
+func (d *Definition) MatchOutputs(work WorkFolder, values Values) ([]Match, error) {
+	m := newMatcher(d, work)
 	matches := make([]Match, len(d.Outputs))
 	var errs []error
 	for _, exact := range []bool{true, false} { // exact paths first
@@ -53,16 +66,13 @@ func (d *Definition) MatchOutputs(fsys fs.FS, values Values) ([]Match, error) {
 			if !set {
 				continue
 			}
-			files, err := m.match(o, pattern, exact)
-			matches[i].Files = files
-			errs = append(errs, err)
-			if m.count > MaxOutputFiles {
-				errs = append(errs, fmt.Errorf("%w: more than %d", ErrTooManyOutputs, MaxOutputFiles))
-				return matches, errors.Join(errs...)
+			errs = append(errs, m.match(o, pattern, &matches[i]))
+			if m.isFull() {
+				return matches, errors.Join(append(errs, fmt.Errorf("%w: more than %d", ErrTooManyOutputs, MaxOutputFiles))...)
 			}
 		}
 	}
-	return matches, errors.Join(errs...)
+	return matches, errors.Join(append(errs, m.err)...)
 }
 
 // outputPattern returns the path or pattern of an output. set is false if the path is the value of a parameter that is
@@ -80,50 +90,204 @@ func outputPattern(o *Output, values Values) (pattern string, set bool) {
 
 // matcher finds the files of one output after the other.
 type matcher struct {
-	fsys     fs.FS
+	*walker
 	d        *Definition
+	given    map[string]bool // files that were there before the code ran, and, with "/", their folders
 	assigned map[string]bool // paths that cannot belong to another output
-	isDir    map[string]bool // for each path checked so far: it is a directory, not a link
-	count    int             // files found
+	files    int             // found
+	folders  int
 }
 
-func (m *matcher) match(o *Output, pattern string, exact bool) ([]MatchedFile, error) {
-	paths := []string{pattern}
-	if !exact {
-		var err error
-		if paths, err = fs.Glob(m.fsys, pattern); err != nil {
-			return nil, fmt.Errorf("output %s: match %q: %w", o.Name, pattern, err)
+func newMatcher(d *Definition, work WorkFolder) *matcher {
+	m := &matcher{walker: newWalker(work), d: d, given: map[string]bool{}, assigned: map[string]bool{}}
+	paths := slices.Clone(d.Files)
+	for _, c := range d.Config {
+		paths = append(paths, c.File)
+	}
+	for _, p := range paths {
+		m.given[p] = true
+	}
+	for _, in := range d.Inputs {
+		paths = append(paths, strings.TrimSuffix(in.File, "/"))
+	}
+	for _, p := range paths {
+		for dir := path.Dir(p); dir != "."; dir = path.Dir(dir) {
+			m.given[dir+"/"] = true
 		}
 	}
-	slices.Sort(paths)
+	return m
+}
 
-	var files []MatchedFile
-	irregular := "" // a matching path that is not a regular file
-	for _, p := range paths {
-		if m.assigned[p] || m.isInput(p) {
-			continue
-		}
-		size, ok := m.regularSize(p)
-		if !ok {
-			if _, err := fs.Lstat(m.fsys, p); err == nil {
-				irregular = p
-			}
-			continue
-		}
-		m.assigned[p] = true
-		files = append(files, MatchedFile{p, size})
-		if m.count++; m.count > MaxOutputFiles {
+func (m *matcher) isFull() bool { return m.files > MaxOutputFiles || m.folders > MaxOutputFiles }
+
+func (m *matcher) match(o *Output, pattern string, found *Match) error {
+	candidates := m.glob(pattern, isPattern(o.File))
+	var items []string
+	whole := "" // the last folder that was taken
+	for _, c := range candidates {
+		if m.isFull() {
 			break
 		}
+		if m.assigned[c.path] || whole != "" && strings.HasPrefix(c.path, whole) || m.skipGiven(c, found) {
+			continue
+		}
+		before := len(found.Files)
+		m.addItem(c, strings.HasSuffix(pattern, "**"), found)
+		if len(found.Files) > before {
+			items, m.assigned[c.path] = append(items, c.path), true
+			if filelist.IsFolder(found.Files[before].Path) {
+				whole = c.path + "/"
+			}
+		}
 	}
-	return files, m.checkCount(o, pattern, len(files), irregular)
+	slices.SortFunc(found.Files, func(a, b MatchedFile) int { return strings.Compare(a.Path, b.Path) })
+
+	err := checkCount(o, pattern, len(items), found.LeftOut)
+	if len(items) > 1 && !o.IsCollection() { // none of them is the result
+		found.Files = nil
+		for _, p := range items {
+			found.leaveOut(p, "output "+o.Name+" takes only one")
+		}
+	}
+	return err
 }
 
-// checkCount compares the number of files with the multiplicity.
-func (m *matcher) checkCount(o *Output, pattern string, n int, irregular string) error {
+func (found *Match) leaveOut(p, why string) { found.LeftOut = append(found.LeftOut, LeftOut{p, why}) }
+
+// skipGiven reports whether a path is not the code's to deliver. It names files that the code added to an input.
+func (m *matcher) skipGiven(c candidate, found *Match) bool {
+	in := m.inputOf(c.path)
+	if in != "" && c.info != nil && c.info.Mode().IsRegular() && c.info.Mode()&0o200 != 0 { // inputs are read-only
+		found.leaveOut(c.path, "it is in the place of input "+in)
+	}
+	return in != "" || m.given[c.path] || c.path == ReservedDir || strings.HasPrefix(c.path, ReservedDir+"/")
+}
+
+// inputOf returns the name of the read-only input to which a path belongs, or "".
+func (m *matcher) inputOf(p string) string {
+	isAt := func(place string) bool { return p == place || strings.HasPrefix(p, place+"/") }
+	for _, in := range m.d.Inputs {
+		place, isDir := strings.CutSuffix(in.File, "/")
+		switch {
+		case in.Writable:
+		case in.KeepEnding:
+			if i := slices.IndexFunc(m.work.Inputs, isAt); i >= 0 && path.Dir(m.work.Inputs[i]) == path.Dir(place) {
+				return path.Base(m.work.Inputs[i])
+			}
+		case m.d.Format >= 2 || in.Unpack:
+			if isAt(place) {
+				return in.Name
+			}
+		case isDir && p == place: // a code of format 1 may put a file there if the input is not given
+			if info, err := fs.Lstat(m.work.FS, p); err == nil && info.IsDir() {
+				return in.Name
+			}
+		case p == place, isDir && isAt(place):
+			return in.Name
+		}
+	}
+	return ""
+}
+
+// addItem adds a path that matches. With recursive, the content of a folder matches too.
+func (m *matcher) addItem(c candidate, recursive bool, found *Match) {
+	switch isFolder := c.info != nil && c.info.IsDir(); {
+	case isFolder && m.given[c.path+"/"] && m.hasOnlyGiven(c):
+	case isFolder && m.d.Format >= 2:
+		m.addFolder(c, true, found)
+	case isFolder:
+		if entries, _ := m.list(c); !recursive || len(entries) == 0 {
+			found.leaveOut(c.path, "it is a folder, which needs format = 2 in the definition")
+		}
+	default:
+		m.addFile(c, found)
+	}
+}
+
+// hasOnlyGiven reports whether the code has added nothing to a folder that was there before it ran.
+func (m *matcher) hasOnlyGiven(folder candidate) bool {
+	entries, problem := m.list(folder)
+	return problem == "" && !slices.ContainsFunc(entries, func(c candidate) bool {
+		return !m.skipGiven(c, new(Match)) && !(m.given[c.path+"/"] && m.hasOnlyGiven(c))
+	})
+}
+
+func (m *matcher) addFolder(folder candidate, isItem bool, found *Match) {
+	entries, problem := m.list(folder)
+	if problem != "" {
+		found.leaveOut(folder.path, problem)
+		return
+	}
+	if (isItem || len(entries) == 0) && !m.add(folder, found) {
+		return
+	}
+	for _, c := range entries {
+		switch {
+		case m.isFull():
+			return
+		case m.skipGiven(c, found):
+		case c.info != nil && c.info.IsDir():
+			m.addFolder(c, false, found)
+		default:
+			m.addFile(c, found)
+		}
+	}
+}
+
+func (m *matcher) addFile(c candidate, found *Match) {
+	isLink := c.info != nil && c.info.Mode()&fs.ModeSymlink != 0
+	if m.d.Format < 2 && c.problem == "" && (isLink || c.real != c.path) {
+		found.leaveOut(c.path, "it is a link, or behind one, which needs format = 2 in the definition")
+		return
+	}
+	if isLink && c.problem == "" {
+		c = m.follow(c)
+	}
 	switch {
-	case n < o.Multiplicity.Min && irregular != "":
-		return fmt.Errorf("%w: output %s: %q is not a regular file", ErrMissingOutput, o.Name, irregular)
+	case c.problem != "":
+		found.leaveOut(c.path, c.problem)
+	case c.info.IsDir():
+		found.leaveOut(c.path, "it is a link to a folder")
+	case !c.info.Mode().IsRegular():
+		found.leaveOut(c.path, "it is a pipe, a socket or a device")
+	case !m.canRead(c):
+		found.leaveOut(c.path, unreadable)
+	default:
+		m.add(c, found)
+	}
+}
+
+// add adds a regular file or the entry of a folder, unless its path cannot be stored.
+func (m *matcher) add(c candidate, found *Match) bool {
+	f := MatchedFile{Path: m.storedPath(c.path)}
+	if filelist.CheckPath(f.Path) != nil {
+		found.leaveOut(c.path, fmt.Sprintf("its path has more than %d bytes or %d parts", filelist.MaxPath, filelist.MaxDepth))
+		return false
+	}
+	if f.Path != c.path {
+		f.Name = c.path
+	}
+	if c.info.IsDir() {
+		f.Path += "/"
+		m.folders++
+	} else {
+		f.Size = c.info.Size()
+		m.files++
+	}
+	if c.real != c.path {
+		f.Target = c.real
+	}
+	found.Files = append(found.Files, f)
+	return true
+}
+
+// checkCount compares the number of files and folders with the multiplicity.
+func checkCount(o *Output, pattern string, n int, leftOut []LeftOut) error {
+	switch {
+	case n < o.Multiplicity.Min && len(leftOut) > 0:
+		last := leftOut[len(leftOut)-1]
+		return fmt.Errorf("%w: output %s: %q is not a regular file that can be delivered: %s",
+			ErrMissingOutput, o.Name, last.Path, last.Why)
 	case n < o.Multiplicity.Min && n == 0:
 		return fmt.Errorf("%w: output %s: no file matches %q", ErrMissingOutput, o.Name, pattern)
 	case n < o.Multiplicity.Min:
@@ -136,33 +300,45 @@ func (m *matcher) checkCount(o *Output, pattern string, n int, irregular string)
 	return nil
 }
 
-// isInput reports whether a path belongs to an input or to the agent.
-func (m *matcher) isInput(p string) bool {
-	if strings.HasPrefix(p, ReservedDir+"/") {
-		return true
+// NotKept returns what the code left in the working directory and no output matches. A folder of which nothing matches
+// is one path, with "/" at its end.
+func (d *Definition) NotKept(work WorkFolder, matches []Match) []string {
+	m := newMatcher(d, work)
+	known := map[string]bool{} // paths that match, and, with "/", their folders
+	mark := func(p string) {
+		known[strings.TrimSuffix(p, "/")] = true
+		for dir := path.Dir(p); dir != "."; dir = path.Dir(dir) {
+			known[dir+"/"] = true
+		}
 	}
-	return slices.ContainsFunc(m.d.Inputs, func(in Input) bool {
-		return p == in.File || strings.HasSuffix(in.File, "/") && strings.HasPrefix(p, in.File) ||
-			in.Unpack && strings.HasPrefix(p, in.File+"/")
-	})
-}
+	for _, match := range matches {
+		for _, f := range match.Files {
+			mark(f.Path)
+			mark(f.Name)
+		}
+		for _, l := range match.LeftOut {
+			mark(l.Path)
+		}
+	}
 
-// regularSize returns the size of a file. ok is false if it is not a regular file, or if its path contains a link.
-func (m *matcher) regularSize(p string) (size int64, ok bool) {
-	for dir := path.Dir(p); dir != "."; dir = path.Dir(dir) {
-		isDir, checked := m.isDir[dir]
-		if !checked {
-			info, err := fs.Lstat(m.fsys, dir)
-			isDir = err == nil && info.IsDir()
-			m.isDir[dir] = isDir
-		}
-		if !isDir {
-			return 0, false
+	var paths []string
+	var walk func(candidate)
+	walk = func(folder candidate) {
+		entries, _ := m.list(folder)
+		for _, c := range entries {
+			isFolder := c.info != nil && c.info.IsDir()
+			switch {
+			case m.skipGiven(c, new(Match)):
+			case isFolder && (known[c.path+"/"] || m.given[c.path+"/"]):
+				walk(c)
+			case known[c.path]:
+			case isFolder:
+				paths = append(paths, c.path+"/")
+			default:
+				paths = append(paths, c.path)
+			}
 		}
 	}
-	info, err := fs.Lstat(m.fsys, p)
-	if err != nil || !info.Mode().IsRegular() {
-		return 0, false
-	}
-	return info.Size(), true
+	walk(top)
+	return paths
 }

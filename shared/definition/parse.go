@@ -142,7 +142,11 @@ func (l *lint) convert(doc *document) *Definition {
 	for i := range d.Outputs {
 		o := &d.Outputs[i]
 		setDefault(&o.Usage, "Main")
-		setDefault(&o.ContentType, "application/octet-stream")
+		o.TypeByEnding = o.ContentType == ""
+		setDefault(&o.ContentType, AnyType)
+		if d.Format >= 2 && len(o.File) > 1 {
+			o.File = strings.TrimSuffix(o.File, "/") // as people write a folder
+		}
 		setDefault(&o.Multiplicity, Multiplicity{1, 1})
 	}
 	return &d

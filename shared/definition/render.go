@@ -158,3 +158,20 @@ func (l *lint) checkTemplate(key string, d *Definition, c ConfigFile, text []byt
 		}
 	}
 }
+
+// PutsIntoText reports whether the path of an input becomes a part of a text that does not quote it: a configuration
+// file of the style plain or ini, or an argument with several words, such as a command for a shell.
+func (b *Bundle) PutsIntoText(in *Input) bool {
+	placeholder := "{input." + in.Name + "}"
+	for _, c := range b.Definition.Config {
+		template := b.File(c.Template)
+		if (c.Style == Plain || c.Style == INI) && template != nil && strings.Contains(string(template.Data), placeholder) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(b.Definition.Run.Command, func(e Element) bool {
+		return slices.ContainsFunc(e.List, func(argument string) bool {
+			return strings.Contains(argument, placeholder) && len(strings.Fields(argument)) > 1
+		})
+	})
+}

@@ -57,7 +57,7 @@ func (l *lint) checkDefinition(d *Definition) {
 		l.checkParameter(fmt.Sprintf("parameter[%d]", i), &d.Parameters[i])
 	}
 	for i := range d.Inputs {
-		l.checkInput(fmt.Sprintf("input[%d]", i), &d.Inputs[i])
+		l.checkInput(fmt.Sprintf("input[%d]", i), &d.Inputs[i], d.Format)
 	}
 	l.checkFieldNames(d)
 	l.checkRun(d)

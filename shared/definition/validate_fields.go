@@ -172,7 +172,7 @@ func (l *lint) checkDefault(path string, p *Parameter) {
 	}
 }
 
-func (l *lint) checkInput(path string, in *Input) {
+func (l *lint) checkInput(path string, in *Input, format int) {
 	l.checkEnum(path+".usage", in.Usage, Usages)
 	l.checkLine(path+".title", in.Title)
 	l.checkLongText(path+".description", in.Description)
@@ -185,8 +185,16 @@ func (l *lint) checkInput(path string, in *Input) {
 		l.add(path+".file", "%s", problem)
 	case in.Multiplicity.Many() && !isDir:
 		l.add(path+".file", `must be a directory such as "images/", because multiplicity is %s`, in.Multiplicity)
-	case !in.Multiplicity.Many() && isDir:
+	case !in.Multiplicity.Many() && isDir && format < 2:
 		l.add(path+".file", "must be a file, because multiplicity is %s", in.Multiplicity)
+	}
+	switch {
+	case in.KeepEnding && format < 2:
+		l.add(path+".keep_ending", "needs format = 2")
+	case in.KeepEnding && isDir:
+		l.add(path+".keep_ending", "is not needed: files in the folder %s keep their whole names", clip(in.File))
+	case in.KeepEnding && in.Unpack:
+		l.add(path+".keep_ending", "must not be combined with unpack, which gives the code a folder")
 	}
 	l.checkSources(path, in)
 }

@@ -40,11 +40,13 @@ func patternProblem(p string) string {
 	if problem := pathProblem(p); problem != "" {
 		return problem
 	}
-	if strings.Contains(p, "**") {
-		return `"**" is not supported; write one "*" per directory, as in "*/*.fits"`
+	for part := range strings.SplitSeq(p, "/") {
+		if part != "**" && strings.Contains(part, "**") {
+			return `"**" must be a whole part of the path, as in "**/*.fits"`
+		}
 	}
 	if _, err := path.Match(p, ""); err != nil {
-		return `is not a valid pattern; supported: "*", "?" and "[a-z]"`
+		return `is not a valid pattern; supported: "*", "?", "[a-z]" and "**"`
 	}
 	return ""
 }
@@ -117,11 +119,17 @@ func (l *lint) checkPathConflicts(d *Definition) {
 	}
 
 	for i, in := range d.Inputs {
-		add(fmt.Sprintf("input[%d].file", i), strings.TrimSuffix(in.File, "/"), "input "+in.Name)
+		sharesFolder := func(other Input) bool { return other.File == in.File && other.Writable == in.Writable }
+		if d.Format < 2 || !in.KeepsNames() || !slices.ContainsFunc(d.Inputs[:i], sharesFolder) {
+			add(fmt.Sprintf("input[%d].file", i), strings.TrimSuffix(in.File, "/"), "input "+in.Name)
+		}
 	}
 
 	for i, o := range d.Outputs {
-		if o.File != "" && !isPattern(o.File) {
+		isChangedInput := func(in Input) bool {
+			return in.Writable && strings.HasPrefix(o.File+"/", strings.TrimSuffix(in.File, "/")+"/")
+		}
+		if o.File != "" && !isPattern(o.File) && !slices.ContainsFunc(d.Inputs, isChangedInput) {
 			add(fmt.Sprintf("output[%d].file", i), o.File, "output "+o.Name)
 		}
 	}

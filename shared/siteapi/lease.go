@@ -74,6 +74,9 @@ type Input struct {
 	SHA256      string `json:"sha256,omitempty"` // empty with URL
 	Size        int64  `json:"size"`             // 0 with URL
 	ContentType string `json:"contentType,omitempty"`
+	// ListSize is set for a folder or a collection. SHA256 is then that of its list (package filelist), which has so many
+	// bytes, and Size that of all its files. The agent downloads each by its hash.
+	ListSize int64 `json:"listSize,omitempty"`
 }
 
 // Resources are what the batch system reserves for the attempt.

@@ -61,18 +61,19 @@ const SSHVersion = "SSH-2.0-Consort"
 
 // Limits of the protocol.
 const (
-	MaxPollWait     = 50 * time.Second // how long a coordinator delays the answer to a poll that brings nothing new
-	MaxManifestPart = 300              // files in one ManifestPart
-	MaxSealFiles    = 100_000          // files in one SealRequest, which lists all files of an attempt
-	MaxOffsetPaths  = 1000             // paths in one OffsetRequest
-	MaxLiveChunk    = 256 << 10        // bytes in one part of a growing log
-	MaxLog          = 64 << 20         // bytes of a stored log; only the start and the end of a longer one are stored
-	MaxProvenance   = 8 << 20          // bytes of a LogProvenance; a longer one is not stored at all
-	MaxConfigs      = 100              // configuration files in Facts
-	MaxNotes        = 20               // notes in Facts
-	MaxNote         = 600              // bytes of one note
-	MaxTags         = 20               // tags of a site
-	TokenLife       = 2 * time.Minute  // validity of the JWT that an agent signs
+	MaxPollWait      = 50 * time.Second // how long a coordinator delays the answer to a poll that brings nothing new
+	MaxManifestPart  = 300              // files in one ManifestPart
+	MaxManifestBytes = 48 << 10         // of one ManifestPart, as the coordinators store it
+	MaxSealFiles     = 100_000          // files in one SealRequest, which lists all files of an attempt
+	MaxOffsetPaths   = 1000             // paths in one OffsetRequest
+	MaxLiveChunk     = 256 << 10        // bytes in one part of a growing log
+	MaxLog           = 64 << 20         // bytes of a stored log; only the start and the end of a longer one are stored
+	MaxProvenance    = 8 << 20          // bytes of a LogProvenance; a longer one is not stored at all
+	MaxConfigs       = 100              // configuration files in Facts
+	MaxNotes         = 20               // notes in Facts
+	MaxNote          = 600              // bytes of one note
+	MaxTags          = 20               // tags of a site
+	TokenLife        = 2 * time.Minute  // validity of the JWT that an agent signs
 )
 
 // Error is the body of every response with a status of 400 or above.

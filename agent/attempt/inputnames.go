@@ -1,0 +1,202 @@
+package attempt
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+)
+
+// namedInput is a file or folder that the code gets, in format 2. It is an entry of inputsFile.
+type namedInput struct {
+	Path string `json:"path"` // in the working directory
+	Name string `json:"name"` // that its source gave it
+
+	def    *definition.Input
+	from   string // where it was put until all names were known
+	wanted string // Path, unless that is taken
+	copy   int    // the number that it gets at least; see numberCopies
+}
+
+// arrivalPath is where an input is until the names of all are known. That of a download comes with its answer.
+func arrivalPath(number int) string { return fmt.Sprintf("%s/%d", definition.ReservedDir, number) }
+
+// nameInputs moves the inputs from where they arrived to their paths, and writes inputsFile.
+func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *placedInputs) error {
+	named := chooseNames(bundle, all)
+	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	if err != nil {
+		return err
+	}
+	defer work.Close()
+
+	byInput := map[string][]*namedInput{}
+	for _, in := range bundle.Definition.Inputs {
+		byInput[in.Name] = []*namedInput{}
+	}
+	var renamed []string
+	for _, n := range named {
+		if err := errors.Join(work.MkdirAll(path.Dir(n.Path), 0o700), work.Rename(n.from, n.Path)); err != nil {
+			return err
+		}
+		byInput[n.def.Name] = append(byInput[n.def.Name], n)
+		placed.paths[n.def.Name] = append(placed.paths[n.def.Name], n.Path)
+		if n.def.KeepEnding && !n.def.Writable {
+			placed.withEndings = append(placed.withEndings, n.Path)
+		}
+		if n.Path != n.wanted || n.def.KeepsNames() && n.Path != n.def.File+n.Name {
+			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
+		}
+	}
+	a.noteList("the code got inputs under other names, because theirs are unsafe or taken", renamed, "")
+
+	text, err := json.MarshalIndent(byInput, "", "  ")
+	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.write(a.dir.metaFile(inputsFile), text))
+}
+
+// chooseNames returns the files and folders of all inputs with their paths, in the order of the lease.
+func chooseNames(bundle *definition.Bundle, all []*input) (named []*namedInput) {
+	for number, in := range all {
+		inText := bundle.PutsIntoText(in.def)
+		add := func(from, name string) {
+			n := &namedInput{Name: name, def: in.def, from: from, wanted: in.def.File}
+			if in.def.KeepsNames() {
+				n.wanted += safePath(name, inText)
+			} else if in.def.KeepEnding {
+				n.wanted += filelist.Ending(name)
+			}
+			named = append(named, n)
+		}
+		for _, item := range in.items {
+			add(path.Join(arrivalPath(number), item), item)
+		}
+		if in.items == nil {
+			add(arrivalPath(number), baseName(cmp.Or(in.sourceName, in.FileName), in.def.Name))
+		}
+	}
+
+	numberCopies(named)
+	taken := fixedPaths(bundle.Definition)
+	for _, n := range named {
+		if n.Path = n.wanted; n.def.KeepsNames() || n.def.KeepEnding && n.wanted != n.def.File {
+			n.Path = taken.takeFree(n)
+		}
+	}
+	return named
+}
+
+// baseName returns the last part of a name, or fallback if it has none.
+func baseName(name, fallback string) string {
+	if name = filepath.Base(strings.ReplaceAll(name, `\`, "/")); name == "." || name == ".." || name == "/" {
+		return fallback
+	}
+	return name
+}
+
+// safePath changes what a file system or a program would misread. A path that is put into a text without quotes keeps
+// only characters that have no meaning there.
+func safePath(p string, inText bool) string {
+	parts := strings.Split(p, "/")
+	for i, name := range parts {
+		name = filelist.StoredName(name, func(string) bool { return false })
+		if inText {
+			name = strings.Map(func(r rune) rune {
+				if unicode.In(r, unicode.L, unicode.N, unicode.M) || strings.ContainsRune(".+-", r) {
+					return r
+				}
+				return '_'
+			}, name)
+		}
+		if strings.HasPrefix(name, "-") { // an option, after "cd"
+			name = "_" + name
+		}
+		parts[i] = filelist.Numbered(name, 1)
+	}
+	return strings.Join(parts, "/")
+}
+
+// numberCopies gives files that want the same path the numbers 1, 2 and so on. An image and its side files, which
+// begin alike, get the same number: by their order if there are equally many of each, or else if they follow each other.
+func numberCopies(named []*namedInput) {
+	families := map[string][]*namedInput{}
+	for _, n := range named {
+		dir, name := path.Split(n.wanted)
+		stem, _, _ := strings.Cut(name, ".")
+		families[dir+stem] = append(families[dir+stem], n)
+	}
+	for _, family := range families {
+		copies, most := map[string]int{}, 0
+		for _, n := range family {
+			copies[n.wanted]++
+			n.copy, most = copies[n.wanted], max(most, copies[n.wanted])
+		}
+		if most*len(copies) == len(family) {
+			continue
+		}
+		clear(copies)
+		current := 1
+		for _, n := range family {
+			if copies[n.wanted] == current {
+				current++
+			}
+			n.copy, copies[n.wanted] = current, current
+		}
+	}
+}
+
+// pathSet has paths that are in use, and, with "/" at their end, the folders above them.
+type pathSet map[string]bool
+
+// fixedPaths returns the paths that a definition gives to something.
+func fixedPaths(d *definition.Definition) pathSet {
+	taken := pathSet{}
+	for _, f := range d.Files {
+		taken.add(f)
+	}
+	for _, c := range d.Config {
+		taken.add(c.File)
+	}
+	for _, in := range d.Inputs {
+		taken.add(in.File)
+	}
+	for _, o := range d.Outputs {
+		taken.add(o.File)
+	}
+	return taken
+}
+
+func (s pathSet) add(p string) {
+	s[p] = true
+	for dir := path.Dir(p); dir != "."; dir = path.Dir(dir) {
+		s[dir+"/"] = true
+	}
+}
+
+func (s pathSet) isFree(p string) bool {
+	for dir := path.Dir(p); dir != "."; dir = path.Dir(dir) {
+		if s[dir] {
+			return false
+		}
+	}
+	return !s[p] && !s[p+"/"]
+}
+
+// takeFree returns the wanted path, or that path with a number in front of the part that the user chose.
+func (s pathSet) takeFree(n *namedInput) string {
+	dir, _ := path.Split(n.def.File)
+	first, rest, _ := strings.Cut(n.wanted[len(dir):], "/")
+	for number := n.copy; ; number++ {
+		if p := path.Join(dir, filelist.Numbered(first, number), rest); s.isFree(p) {
+			s.add(p)
+			return p
+		}
+	}
+}
