@@ -93,6 +93,8 @@ type Config struct {
 
 // Service is safe for concurrent use.
 type Service struct {
+	folders folderMembers
+
 	cfg     Config
 	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
 	confirm func(context.Context, confirmation) (*siteapi.ConfirmResponse, error)

@@ -32,23 +32,31 @@ func (e *MissingFile) Error() string {
 
 func (e *MissingFile) Unwrap() error { return e.Err }
 
-// Content opens a file that the attempt needs: an input, or a file of its definition. Any other file is ErrNotFound, so
-// that a site sees only what its leases name.
+// Content opens a file that the attempt needs: an input, a file in one, or a file of its definition. Any other file is
+// ErrNotFound, so that a site sees only what its leases name.
 func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*content.Reader, error) {
 	j, _, err := s.openAttempt(ctx, a)
 	if err != nil {
 		return nil, err
 	}
 	var file *MissingFile
+	var spec *state.Spec
 	err = s.viewLocal(func(v *state.View) (err error) {
-		file, err = describeFile(v, j, sha256)
+		if spec, err = v.Spec(j.Id); err == nil {
+			file, err = describeFile(v, j, spec, sha256)
+		}
 		return err
 	})
-	if err != nil {
-		return nil, err
+	if errors.Is(err, command.ErrNotFound) {
+		if in, listErr := s.findInFolders(spec.GetInputs(), sha256); in != nil {
+			file, err = &MissingFile{Name: "a file of " + inputName(in.Name, in.FileName)}, listErr
+		}
 	}
-	f, err := s.cfg.Files.Open(sha256)
-	if !content.IsUnreadable(err) {
+	var f *content.Reader
+	if err == nil {
+		f, err = s.cfg.Files.Open(sha256)
+	}
+	if file == nil || !content.IsUnreadable(err) {
 		return f, err
 	}
 	file.Err = err
@@ -57,11 +65,7 @@ func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*conte
 
 // describeFile returns the error to report if a file of a job is missing. It fails with ErrNotFound
 // if the job does not need the file.
-func describeFile(v *state.View, j *state.Job, sha256 string) (*MissingFile, error) {
-	spec, err := v.Spec(j.Id)
-	if err != nil {
-		return nil, err
-	}
+func describeFile(v *state.View, j *state.Job, spec *state.Spec, sha256 string) (*MissingFile, error) {
 	for _, in := range spec.Inputs {
 		if in.Sha256 == sha256 {
 			return &MissingFile{Name: inputName(in.Name, in.FileName)}, nil

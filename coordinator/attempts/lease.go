@@ -94,6 +94,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 	for _, in := range spec.Inputs {
 		l.Inputs = append(l.Inputs, siteapi.Input{
 			Name: in.Name, FileName: in.FileName, URL: in.Url, SHA256: in.Sha256, Size: in.Size, ContentType: in.ContentType,
+			ListSize: in.GetFolder().GetListSize(),
 		})
 	}
 	return l

@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sort"
+	"strings"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/filelist"
 	"consort/shared/siteapi"
 )
 
@@ -80,11 +81,11 @@ func siteFiles(files []*command.File) []siteapi.ManifestFile {
 type results struct {
 	definition *definition.Definition
 	byOutput   map[string]*command.Output
-	lines      map[string][]string // of collections: "<sha256>  <path>"
+	lists      map[string]filelist.List // of collections
 }
 
 func newResults(d *definition.Definition) *results {
-	return &results{definition: d, byOutput: map[string]*command.Output{}, lines: map[string][]string{}}
+	return &results{definition: d, byOutput: map[string]*command.Output{}, lists: map[string]filelist.List{}}
 }
 
 func (r *results) add(files []*command.File) error {
@@ -93,23 +94,41 @@ func (r *results) add(files []*command.File) error {
 		if o == nil {
 			return fmt.Errorf("%w: the definition has no output %q", command.ErrInvalid, f.Output)
 		}
+		if f.IsFolder() && r.definition.Format < 2 {
+			return fmt.Errorf("%w: output %q has a folder, which needs format 2", command.ErrInvalid, f.Output)
+		}
 		out := r.byOutput[f.Output]
 		switch {
 		case out == nil:
-			out = &command.Output{Id: f.Output, Collection: o.IsCollection(), ContentType: f.ContentType}
+			out = &command.Output{Id: f.Output, Collection: o.IsCollection() || f.IsFolder()}
+			if !o.IsCollection() {
+				out.FileName, out.Folder = path.Base(f.Path), f.IsFolder()
+			}
 			r.byOutput[f.Output] = out
-		case !out.Collection:
+		case !out.Collection, out.Folder && !strings.HasPrefix(f.Path, r.lists[f.Output][0].Path):
 			return fmt.Errorf("%w: output %q has several files", command.ErrInvalid, f.Output)
 		}
-		out.Files++
-		out.Size += f.Size
-		if !out.Collection {
-			out.FileName, out.Sha256 = path.Base(f.Path), f.Sha256
-			continue
+		addFile(out, o, f)
+		if out.Collection {
+			r.lists[f.Output] = append(r.lists[f.Output], filelist.Entry{Path: f.Path, SHA256: f.Sha256})
 		}
-		r.lines[f.Output] = append(r.lines[f.Output], f.Sha256+"  "+f.Path+"\n")
 	}
 	return nil
+}
+
+// addFile counts a file for a result. A collection has a media type if all its files have the same one.
+func addFile(out *command.Output, declared *definition.Output, f *command.File) {
+	mediaType := f.ContentType
+	if mediaType == definition.AnyType || f.IsFolder() { // older agents do not look at endings
+		mediaType = declared.TypeOf(f.Path)
+	}
+	if out.ContentType != "" && out.ContentType != mediaType {
+		mediaType = declared.ContentType
+	}
+	out.ContentType = mediaType
+	if !f.IsFolder() {
+		out.Files, out.Size, out.Sha256 = out.Files+1, out.Size+f.Size, f.Sha256
+	}
 }
 
 // outputs returns the results: the main one first, the others as declared. Those of a complete attempt must have the
@@ -122,13 +141,7 @@ func (r *results) outputs(complete bool) ([]*command.Output, error) {
 			continue
 		}
 		if out.Collection {
-			lines := r.lines[o.Name]
-			sort.Strings(lines)
-			h := sha256.New()
-			for _, l := range lines {
-				h.Write([]byte(l))
-			}
-			out.Sha256 = hex.EncodeToString(h.Sum(nil))
+			out.Sha256 = filelist.Hash(r.lists[o.Name].Text())
 		}
 		if o.Main {
 			first = append(first, out)

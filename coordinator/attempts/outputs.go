@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -150,6 +151,9 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 
 // checkSealed fails if the attempt has not sealed a file.
 func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
+	if folder, is := strings.CutSuffix(f.Path, "/"); is && f.SHA256 == "" && f.Size == 0 && uploads.CheckPath(folder) == nil {
+		return nil
+	}
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {
 		return fmt.Errorf("%w: the SHA-256 or the size of file %.256q is malformed", command.ErrInvalid, f.Path)
 	}

@@ -254,7 +254,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -305,6 +305,7 @@ type Command struct {
 	//	*Command_RevokeSite
 	//	*Command_ForgetContent
 	//	*Command_ExpireRequests
+	//	*Command_HoldFolder
 	//	*Command_Retract
 	//	*Command_MarkSeen
 	//	*Command_SaveUser
@@ -683,6 +684,15 @@ func (x *Command) GetExpireRequests() *ExpireRequests {
 	return nil
 }
 
+func (x *Command) GetHoldFolder() *HoldFolder {
+	if x != nil {
+		if x, ok := x.Body.(*Command_HoldFolder); ok {
+			return x.HoldFolder
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRetract() *Retract {
 	if x != nil {
 		if x, ok := x.Body.(*Command_Retract); ok {
@@ -1009,6 +1019,10 @@ type Command_ExpireRequests struct {
 	ExpireRequests *ExpireRequests `protobuf:"bytes,61,opt,name=expire_requests,json=expireRequests,proto3,oneof"`
 }
 
+type Command_HoldFolder struct {
+	HoldFolder *HoldFolder `protobuf:"bytes,62,opt,name=hold_folder,json=holdFolder,proto3,oneof"` // from level 4
+}
+
 type Command_Retract struct {
 	Retract *Retract `protobuf:"bytes,70,opt,name=retract,proto3,oneof"`
 }
@@ -1158,6 +1172,8 @@ func (*Command_RevokeSite) isCommand_Body() {}
 func (*Command_ForgetContent) isCommand_Body() {}
 
 func (*Command_ExpireRequests) isCommand_Body() {}
+
+func (*Command_HoldFolder) isCommand_Body() {}
 
 func (*Command_Retract) isCommand_Body() {}
 
@@ -2206,7 +2222,7 @@ type Input struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // the role, as declared
 	Source        Input_Source           `protobuf:"varint,2,opt,name=source,proto3,enum=consort.command.v1.Input_Source" json:"source,omitempty"`
-	FileName      string                 `protobuf:"bytes,3,opt,name=file_name,json=fileName,proto3" json:"file_name,omitempty"` // as uploaded, or the result's file name; only for display
+	FileName      string                 `protobuf:"bytes,3,opt,name=file_name,json=fileName,proto3" json:"file_name,omitempty"` // as uploaded, or the result's file name
 	Sha256        string                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`                     // empty for a URL that has not been fetched
 	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
@@ -2215,6 +2231,8 @@ type Input struct {
 	Url           string                 `protobuf:"bytes,9,opt,name=url,proto3" json:"url,omitempty"`                                 // source URL
 	Upload        string                 `protobuf:"bytes,10,opt,name=upload,proto3" json:"upload,omitempty"`                          // source UPLOAD: id of the upload's provenance entity
 	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`         // an earlier job that had the same file as input, if the user named that
+	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                          // sha256 is that of a list of files, and size their sum; from level 4
+	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                           // the code sees file_name, so another name is another request; from level 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2326,6 +2344,166 @@ func (x *Input) GetInputOf() string {
 	return ""
 }
 
+func (x *Input) GetFolder() *Folder {
+	if x != nil {
+		return x.Folder
+	}
+	return nil
+}
+
+func (x *Input) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
+}
+
+// Folder describes an input that is a folder or a collection. Package filelist has the form of its list.
+type Folder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ListSize      int64                  `protobuf:"varint,1,opt,name=list_size,json=listSize,proto3" json:"list_size,omitempty"`
+	Files         int64                  `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	Items         int64                  `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`                                // single files, and folders with their content
+	LargestItem   int64                  `protobuf:"varint,4,opt,name=largest_item,json=largestItem,proto3" json:"largest_item,omitempty"` // bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Folder) Reset() {
+	*x = Folder{}
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Folder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Folder) ProtoMessage() {}
+
+func (x *Folder) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Folder.ProtoReflect.Descriptor instead.
+func (*Folder) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Folder) GetListSize() int64 {
+	if x != nil {
+		return x.ListSize
+	}
+	return 0
+}
+
+func (x *Folder) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *Folder) GetItems() int64 {
+	if x != nil {
+		return x.Items
+	}
+	return 0
+}
+
+func (x *Folder) GetLargestItem() int64 {
+	if x != nil {
+		return x.LargestItem
+	}
+	return 0
+}
+
+// HoldFolder makes the list of a folder a holder of some of its files. When it holds all, jobs can have it as input.
+type HoldFolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sha256        string                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"` // of the list
+	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Part          int32                  `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"` // from 0; INCOMPLETE unless the parts before it are held
+	Last          bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	Files         []*File                `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty"` // at most 300, with only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldFolder) Reset() {
+	*x = HoldFolder{}
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldFolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldFolder) ProtoMessage() {}
+
+func (x *HoldFolder) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldFolder.ProtoReflect.Descriptor instead.
+func (*HoldFolder) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *HoldFolder) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *HoldFolder) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *HoldFolder) GetPart() int32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *HoldFolder) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *HoldFolder) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 // Resources a job reserves.
 type Resources struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2343,7 +2521,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2355,7 +2533,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2368,7 +2546,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -2439,7 +2617,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2629,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2642,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -2499,7 +2677,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2511,7 +2689,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2524,7 +2702,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -2573,7 +2751,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2763,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2776,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CreateJob) GetId() string {
@@ -2770,7 +2948,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2960,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2973,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -2893,7 +3071,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2905,7 +3083,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2918,7 +3096,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RunJob) GetId() string {
@@ -2941,7 +3119,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3131,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3144,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AbortJob) GetId() string {
@@ -3000,7 +3178,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3190,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3203,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -3047,7 +3225,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3237,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3250,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -3101,7 +3279,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3291,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3304,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Purge) GetIds() []string {
@@ -3158,7 +3336,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3348,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3361,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -3225,7 +3403,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3415,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3428,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Lease) GetJob() string {
@@ -3282,7 +3460,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3472,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3485,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -3357,7 +3535,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3369,7 +3547,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3382,7 +3560,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -3419,7 +3597,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3431,7 +3609,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3444,7 +3622,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LogFile) GetName() string {
@@ -3492,7 +3670,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3504,7 +3682,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3517,7 +3695,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -3588,7 +3766,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +3778,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +3791,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -3648,7 +3826,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3838,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3851,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Software) GetName() string {
@@ -3702,7 +3880,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3714,7 +3892,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3727,7 +3905,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Config) GetName() string {
@@ -3779,7 +3957,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3791,7 +3969,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3804,7 +3982,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -3954,7 +4132,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3966,7 +4144,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3979,7 +4157,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -4031,7 +4209,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4043,7 +4221,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4056,7 +4234,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *File) GetOutput() string {
@@ -4108,7 +4286,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4298,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4311,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -4188,7 +4366,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4378,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4391,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Output) GetId() string {
@@ -4288,7 +4466,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4478,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4491,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Commit) GetJob() string {
@@ -4380,7 +4558,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4570,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4583,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -4490,7 +4668,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +4680,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +4693,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -4554,7 +4732,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4566,7 +4744,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4757,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -4638,7 +4816,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4650,7 +4828,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4663,7 +4841,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AddSite) GetName() string {
@@ -4706,7 +4884,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4718,7 +4896,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,7 +4909,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -4765,7 +4943,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4777,7 +4955,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4790,7 +4968,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -4811,7 +4989,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +5001,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +5014,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -4864,7 +5042,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4876,7 +5054,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4889,7 +5067,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -4922,7 +5100,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4934,7 +5112,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4947,7 +5125,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Retract) GetEntity() string {
@@ -4988,7 +5166,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5178,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5191,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -5033,7 +5211,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5045,7 +5223,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5058,7 +5236,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Names) GetNames() []string {
@@ -5087,7 +5265,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5099,7 +5277,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5112,7 +5290,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SaveUser) GetName() string {
@@ -5193,7 +5371,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5205,7 +5383,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5218,7 +5396,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -5271,7 +5449,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5461,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5474,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -5360,7 +5538,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5372,7 +5550,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5385,7 +5563,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddToken) GetId() string {
@@ -5462,7 +5640,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5474,7 +5652,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5487,7 +5665,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -5517,7 +5695,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5529,7 +5707,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5542,7 +5720,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -5586,7 +5764,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5598,7 +5776,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5611,7 +5789,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -5653,7 +5831,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5665,7 +5843,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5678,7 +5856,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -5707,7 +5885,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5719,7 +5897,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5732,7 +5910,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -5769,7 +5947,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5781,7 +5959,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5794,7 +5972,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -5841,7 +6019,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +6031,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +6044,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StartSession) GetId() string {
@@ -5929,7 +6107,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5941,7 +6119,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5954,7 +6132,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -5982,7 +6160,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6172,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6185,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -6029,7 +6207,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6041,7 +6219,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6054,7 +6232,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -6089,7 +6267,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6101,7 +6279,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6114,7 +6292,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Notice) GetJob() string {
@@ -6144,7 +6322,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6334,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6347,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -6207,7 +6385,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6219,7 +6397,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6232,7 +6410,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShareJob) GetId() string {
@@ -6283,7 +6461,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6295,7 +6473,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6308,7 +6486,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AddLink) GetJob() string {
@@ -6350,7 +6528,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6540,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6553,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -6406,7 +6584,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6596,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6609,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -6473,7 +6651,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6485,7 +6663,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6498,7 +6676,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PutFirst) GetId() string {
@@ -6519,7 +6697,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xc0\x1d\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x83\x1e\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -6568,7 +6746,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vrevoke_site\x184 \x01(\v2\x1e.consort.command.v1.RevokeSiteH\x00R\n" +
 	"revokeSite\x12J\n" +
 	"\x0eforget_content\x18< \x01(\v2!.consort.command.v1.ForgetContentH\x00R\rforgetContent\x12M\n" +
-	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x127\n" +
+	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x12A\n" +
+	"\vhold_folder\x18> \x01(\v2\x1e.consort.command.v1.HoldFolderH\x00R\n" +
+	"holdFolder\x127\n" +
 	"\aretract\x18F \x01(\v2\x1b.consort.command.v1.RetractH\x00R\aretract\x12;\n" +
 	"\tmark_seen\x18P \x01(\v2\x1c.consort.command.v1.MarkSeenH\x00R\bmarkSeen\x12;\n" +
 	"\tsave_user\x18d \x01(\v2\x1c.consort.command.v1.SaveUserH\x00R\bsaveUser\x12J\n" +
@@ -6701,7 +6881,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xfa\x02\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xc4\x03\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -6715,14 +6895,28 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x03url\x18\t \x01(\tR\x03url\x12\x16\n" +
 	"\x06upload\x18\n" +
 	" \x01(\tR\x06upload\x12\x19\n" +
-	"\binput_of\x18( \x01(\tR\ainputOf\"6\n" +
+	"\binput_of\x18( \x01(\tR\ainputOf\x122\n" +
+	"\x06folder\x18) \x01(\v2\x1a.consort.command.v1.FolderR\x06folder\x12\x14\n" +
+	"\x05named\x18* \x01(\bR\x05named\"6\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +
 	"\x03JOB\x10\x01\x12\a\n" +
 	"\x03URL\x10\x02\x12\x0e\n" +
 	"\n" +
-	"PARAMETERS\x10\x03\"\xdf\x01\n" +
+	"PARAMETERS\x10\x03\"t\n" +
+	"\x06Folder\x12\x1b\n" +
+	"\tlist_size\x18\x01 \x01(\x03R\blistSize\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x14\n" +
+	"\x05items\x18\x03 \x01(\x03R\x05items\x12!\n" +
+	"\flargest_item\x18\x04 \x01(\x03R\vlargestItem\"\x90\x01\n" +
+	"\n" +
+	"HoldFolder\x12\x16\n" +
+	"\x06sha256\x18\x01 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\x05R\x04part\x12\x12\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\x12.\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xdf\x01\n" +
 	"\tResources\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x05R\x05nodes\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\x05R\x05tasks\x12\x14\n" +
@@ -7109,7 +7303,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
@@ -7132,63 +7326,65 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*SetDefinitionStatus)(nil),     // 18: consort.command.v1.SetDefinitionStatus
 	(*Parameter)(nil),               // 19: consort.command.v1.Parameter
 	(*Input)(nil),                   // 20: consort.command.v1.Input
-	(*Resources)(nil),               // 21: consort.command.v1.Resources
-	(*Retry)(nil),                   // 22: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 23: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 24: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 25: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 26: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 27: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 28: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 29: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 30: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 31: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 32: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 33: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 34: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 35: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 36: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 37: consort.command.v1.Fragment
-	(*Software)(nil),                // 38: consort.command.v1.Software
-	(*Config)(nil),                  // 39: consort.command.v1.Config
-	(*Facts)(nil),                   // 40: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 41: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 42: consort.command.v1.File
-	(*StageManifest)(nil),           // 43: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 44: consort.command.v1.Output
-	(*Commit)(nil),                  // 45: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 46: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 47: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 48: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 49: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 50: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 51: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 52: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 53: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 54: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 55: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 56: consort.command.v1.Names
-	(*SaveUser)(nil),                // 57: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 58: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 59: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 60: consort.command.v1.AddToken
-	(*RevokeToken)(nil),             // 61: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 62: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 63: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 64: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 65: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 66: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 67: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 68: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 69: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 70: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 71: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 72: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 73: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 74: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 75: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 76: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 77: consort.command.v1.PutFirst
+	(*Folder)(nil),                  // 21: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 22: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 23: consort.command.v1.Resources
+	(*Retry)(nil),                   // 24: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 25: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 26: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 27: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 28: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 29: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 30: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 31: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 32: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 33: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 34: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 35: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 36: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 37: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 38: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 39: consort.command.v1.Fragment
+	(*Software)(nil),                // 40: consort.command.v1.Software
+	(*Config)(nil),                  // 41: consort.command.v1.Config
+	(*Facts)(nil),                   // 42: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 43: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 44: consort.command.v1.File
+	(*StageManifest)(nil),           // 45: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 46: consort.command.v1.Output
+	(*Commit)(nil),                  // 47: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 48: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 49: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 50: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 51: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 52: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 53: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 54: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 55: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 56: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 57: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 58: consort.command.v1.Names
+	(*SaveUser)(nil),                // 59: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 60: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 61: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 62: consort.command.v1.AddToken
+	(*RevokeToken)(nil),             // 63: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 64: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 65: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 66: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 67: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 68: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 69: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 70: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 71: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 72: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 73: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 74: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 75: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 76: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 77: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 78: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 79: consort.command.v1.PutFirst
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	6,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -7203,90 +7399,93 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	14, // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
 	17, // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
 	18, // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	24, // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	25, // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	26, // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	27, // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	28, // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	29, // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	30, // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	31, // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	41, // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	43, // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	45, // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	46, // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	48, // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	33, // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	49, // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	50, // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	51, // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	52, // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	53, // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	54, // 31: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	55, // 32: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	57, // 33: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	58, // 34: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	59, // 35: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	60, // 36: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	61, // 37: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	62, // 38: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	66, // 39: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	67, // 40: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	68, // 41: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	65, // 42: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	73, // 43: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	74, // 44: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	75, // 45: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	63, // 46: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	64, // 47: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	69, // 48: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	70, // 49: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	72, // 50: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	76, // 51: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	77, // 52: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	0,  // 53: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	8,  // 54: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	16, // 55: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	19, // 56: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,  // 57: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,  // 58: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	19, // 59: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	20, // 60: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	21, // 61: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	22, // 62: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	23, // 63: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	19, // 64: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	20, // 65: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	21, // 66: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	23, // 67: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	32, // 68: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	34, // 69: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	35, // 70: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	36, // 71: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	38, // 72: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	39, // 73: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	40, // 74: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	42, // 75: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	47, // 76: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	40, // 77: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	37, // 78: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	40, // 79: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	37, // 80: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	47, // 81: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	44, // 82: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	40, // 83: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	37, // 84: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	47, // 85: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	56, // 86: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	56, // 87: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,  // 88: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	71, // 89: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,  // 90: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	26, // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	27, // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	28, // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	29, // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	30, // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	31, // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	32, // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	33, // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	43, // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	45, // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	47, // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	48, // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	50, // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	35, // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	51, // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	52, // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	53, // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	54, // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	55, // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	22, // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	56, // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	57, // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	59, // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	60, // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	61, // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	62, // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	63, // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	64, // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	68, // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	69, // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	70, // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	67, // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	75, // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	76, // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	77, // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	65, // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	66, // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	71, // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	72, // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	74, // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	78, // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	79, // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	0,  // 54: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	8,  // 55: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	16, // 56: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	19, // 57: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,  // 58: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,  // 59: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	21, // 60: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	44, // 61: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	19, // 62: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	20, // 63: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	23, // 64: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	24, // 65: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	25, // 66: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	19, // 67: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	20, // 68: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	23, // 69: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	25, // 70: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	34, // 71: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	36, // 72: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	37, // 73: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	38, // 74: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	40, // 75: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	41, // 76: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	42, // 77: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	44, // 78: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	49, // 79: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	42, // 80: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	39, // 81: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	42, // 82: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	39, // 83: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	49, // 84: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	46, // 85: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	42, // 86: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	39, // 87: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	49, // 88: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	58, // 89: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	58, // 90: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,  // 91: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	73, // 92: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,  // 93: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -7326,6 +7525,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_RevokeSite)(nil),
 		(*Command_ForgetContent)(nil),
 		(*Command_ExpireRequests)(nil),
+		(*Command_HoldFolder)(nil),
 		(*Command_Retract)(nil),
 		(*Command_MarkSeen)(nil),
 		(*Command_SaveUser)(nil),
@@ -7349,17 +7549,17 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_SetClosed)(nil),
 		(*Command_PutFirst)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[21].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[36].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[23].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[38].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[55].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[57].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   74,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,9 @@
 package command
 
-import "consort/shared/ids"
+import (
+	"consort/shared/filelist"
+	"consort/shared/ids"
+)
 
 // StoredFile is a part of a command that names a file of the store.
 type StoredFile interface {
@@ -11,16 +14,31 @@ type StoredFile interface {
 // StoredFiles returns the files that the state refers to after the command.
 func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetPublishDefinition().GetFiles())
-	files = addFiles(files, c.GetCreateJob().GetInputs())
+	files = addInputs(files, c.GetCreateJob().GetInputs())
 	files = addFiles(files, c.GetCreateJob().GetParameters())
-	files = addFiles(files, c.GetUpdateJob().GetSetInputs())
+	files = addInputs(files, c.GetUpdateJob().GetSetInputs())
 	files = addFiles(files, c.GetUpdateJob().GetSetParameters())
 	files = addFiles(files, c.GetStageManifest().GetFiles())
-	for _, facts := range []*Facts{
-		c.GetReportAttempt().GetFacts(), c.GetCommit().GetFacts(), c.GetFailAttempt().GetFacts(),
-		c.GetCloseAttempt().GetFacts(),
-	} {
-		files = addFiles(files, facts.GetLogs())
+	files = addFiles(files, c.GetHoldFolder().GetFiles())
+	return addFiles(files, c.facts().GetLogs())
+}
+
+// IsFolder reports whether a line of a manifest is a folder.
+func (f *File) IsFolder() bool {
+	return filelist.IsFolder(f.GetPath()) && f.GetSha256() == "" && f.GetSize() == 0
+}
+
+// StoredSize returns the size of the file with the input's SHA-256. For a folder, that is its list.
+func (in *Input) StoredSize() int64 {
+	if in.GetFolder() != nil {
+		return in.Folder.ListSize
+	}
+	return in.GetSize()
+}
+
+func addInputs(files []StoredFile, inputs []*Input) []StoredFile {
+	for _, in := range inputs {
+		files = addFiles(files, []*File{{Sha256: in.GetSha256(), Size: in.StoredSize()}})
 	}
 	return files
 }

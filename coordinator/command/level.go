@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 )
 
 // Feature levels. The state holds the level of the cluster. What a level adds is used only from then on, so that nodes
@@ -23,7 +24,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.GetPublishDefinition().GetNeedsFolders(), len(c.facts().GetNotes()) > 0:
+	case c.usesFolders(), len(c.facts().GetNotes()) > 0:
 		return LevelFolders
 	case c.GetCreateJob().GetCoordinatorVersion() != "":
 		return LevelJobVersions
@@ -31,6 +32,17 @@ func (c *Command) NeededLevel() uint32 {
 		return LevelComparisons
 	}
 	return LevelFirst
+}
+
+// usesFolders reports whether a command has something that only definitions of definition.LevelFolders lead to.
+func (c *Command) usesFolders() bool {
+	isNew := func(in *Input) bool { return in.GetNamed() || in.GetFolder() != nil }
+	manifest := cmp.Or(c.GetCommit().GetManifest(), c.GetFailAttempt().GetIncomplete(), c.GetCloseAttempt().GetIncomplete())
+	return c.GetPublishDefinition().GetNeedsFolders() || c.GetHoldFolder() != nil ||
+		slices.ContainsFunc(c.GetCreateJob().GetInputs(), isNew) ||
+		slices.ContainsFunc(c.GetUpdateJob().GetSetInputs(), isNew) ||
+		slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).IsFolder) ||
+		slices.ContainsFunc(manifest.GetOutputs(), (*Output).GetFolder)
 }
 
 // facts returns what a command reports about an attempt, or nil.

@@ -148,6 +148,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
+	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
+		return nil, err
+	}
 	body := &command.UpdateJob{Id: id, ReadVersion: j.Version, SetInputs: checked.namedInputs(r), Label: r.Label}
 	if len(checked.parameters) > 0 {
 		set, err := s.encryptSecrets(ctx, checked.parameters)

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/uws"
 )
@@ -35,7 +36,8 @@ type Upload struct {
 	Name        string // the input it is for
 	FileName    string // the name that the client gave
 	ContentType string
-	Content     content.File
+	Content     content.File  // of a folder: the hash of its list, which is not stored yet, and the size of its files
+	Folder      filelist.List // nil for a file
 }
 
 // Request is what a user asks for when creating or changing a job.
@@ -140,6 +142,9 @@ func (s *Service) prepare(ctx context.Context, p auth.Principal, r CreateRequest
 	if err != nil {
 		return nil, err
 	}
+	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
+		return nil, err
+	}
 	parameters, err := s.encryptSecrets(ctx, checked.parameters)
 	if err != nil {
 		return nil, err
@@ -225,6 +230,7 @@ func retryPolicy(d *definition.Definition) *command.Retry {
 type checked struct {
 	parameters []*command.Parameter // those that the user gave, in canonical form
 	inputs     []*command.Input
+	folders    folderLists
 	resources  *command.Resources
 }
 
@@ -250,7 +256,7 @@ func (s *Service) check(
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
-	out := &checked{resources: resources(d, needs)}
+	out := &checked{resources: resources(d, needs), folders: folderLists{}}
 	for v := range values.All() {
 		if !v.Default {
 			out.parameters = append(
@@ -259,7 +265,7 @@ func (s *Service) check(
 		}
 	}
 	for _, in := range inputs {
-		files, err := s.inputFiles(ctx, p, d.Input(in.Name), in.References, r.Uploads)
+		files, err := s.inputFiles(ctx, p, d, in, r.Uploads, out.folders)
 		if found := problemsOf(err); found != nil {
 			problems = append(problems, found...)
 			continue

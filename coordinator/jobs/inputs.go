@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,36 +20,49 @@ import (
 	"consort/shared/uws"
 )
 
-// inputFiles finds the files of an input. A reference to an earlier job can give several.
+// inputFiles finds the files of an input. A reference to an earlier job can give several. New folders are added to lists.
 func (s *Service) inputFiles(
-	ctx context.Context, p auth.Principal, declared *definition.Input, refs []definition.Reference, uploads []Upload,
+	ctx context.Context, p auth.Principal, d *definition.Definition, in definition.InputValue, uploads []Upload,
+	lists folderLists,
 ) ([]*command.Input, error) {
+	declared := d.Input(in.Name)
+	if d.Format < 2 {
+		lists = nil
+	}
 	var files []*command.Input
-	for _, ref := range refs {
-		found, err := s.input(ctx, p, declared, ref, uploads)
+	for _, ref := range in.References {
+		found, err := s.input(ctx, p, declared, ref, uploads, lists)
 		if err != nil {
 			return nil, err
 		}
 		files = append(files, found...)
 	}
-	if !declared.Multiplicity.Allows(len(files)) {
-		return nil, invalidInput(declared.Name,
-			"given %d files; allowed: %s; name one as consort:<job>/<result or input>/<file>", len(files), declared.Multiplicity)
-	}
+
+	count := 0
 	for _, f := range files {
-		if declared.MaxSize > 0 && f.Size > int64(declared.MaxSize) {
+		if err := checkFolder(d, declared, f); err != nil {
+			return nil, err
+		}
+		items, largest := itemsOf(declared, f)
+		if declared.MaxSize > 0 && largest > int64(declared.MaxSize) {
 			return nil, fmt.Errorf(
-				"%w: input %s: %s has %d bytes; the limit is %s", command.ErrTooLarge, declared.Name, f.FileName, f.Size,
+				"%w: input %s: %s has %d bytes; the limit is %s", command.ErrTooLarge, declared.Name, f.FileName, largest,
 				declared.MaxSize,
 			)
 		}
+		count, f.Named = count+int(items), d.Format >= 2
+	}
+	if !declared.Multiplicity.Allows(count) {
+		return nil, invalidInput(declared.Name,
+			"given %d files; allowed: %s; name one as consort:<job>/<result or input>/<file>", count, declared.Multiplicity)
 	}
 	return files, nil
 }
 
-// input finds the file of a reference. A collection of an earlier job gives all its files.
+// input finds the file of a reference. Without lists, a collection of an earlier job gives all its files.
 func (s *Service) input(
 	ctx context.Context, p auth.Principal, declared *definition.Input, ref definition.Reference, uploads []Upload,
+	lists folderLists,
 ) ([]*command.Input, error) {
 	name := declared.Name
 	switch ref.Kind {
@@ -58,13 +72,17 @@ func (s *Service) input(
 			return nil, invalidInput(name, "upload %q did not come with the request", ref.Ref)
 		}
 		u := uploads[i]
-		return []*command.Input{{
+		in := &command.Input{
 			Name: name, Source: command.Input_UPLOAD, FileName: command.Clip(path.Base(u.FileName), 255),
 			Sha256: u.Content.SHA256, Size: u.Content.Size, ContentType: command.Clip(u.ContentType, 255),
 			Upload: ids.NewUpload(s.cfg.WallClock()),
-		}}, nil
+		}
+		if u.Folder != nil {
+			lists.add(in, u.Folder)
+		}
+		return []*command.Input{in}, nil
 	case definition.FromJob:
-		return s.jobInput(ctx, p, declared, ref)
+		return s.jobInput(ctx, p, declared, ref, lists)
 	case definition.FromURL:
 		return urlInput(name, ref.Ref)
 	}
@@ -87,7 +105,7 @@ func urlInput(name, text string) ([]*command.Input, error) {
 
 // jobInput finds the files of "consort:<job>/<name>": a result of an earlier job that p may read, or else an input of it.
 func (s *Service) jobInput(
-	ctx context.Context, p auth.Principal, declared *definition.Input, ref definition.Reference,
+	ctx context.Context, p auth.Principal, declared *definition.Input, ref definition.Reference, lists folderLists,
 ) ([]*command.Input, error) {
 	job, name, member, ok := ref.JobResult()
 	if !ok {
@@ -107,7 +125,7 @@ func (s *Service) jobInput(
 	if err := checkSource(declared, definition.FromJob, ref.Ref); err != nil {
 		return nil, err
 	}
-	return s.resultInput(ctx, j, declared.Name, name, member)
+	return s.resultInput(ctx, j, declared, name, strings.TrimSuffix(member, "/"), lists)
 }
 
 // isResult reports whether a name is that of a result, also if the job has no results yet.
@@ -186,8 +204,10 @@ func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command
 }
 
 // resultInput returns the files of a result of an earlier job, or one file of a collection.
-func (s *Service) resultInput(ctx context.Context, j *Job, name, result, member string) ([]*command.Input, error) {
-	job := j.Id
+func (s *Service) resultInput(
+	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
+) ([]*command.Input, error) {
+	job, name := j.Id, declared.Name
 	out := j.Output(result)
 	switch {
 	case j.Results == nil:
@@ -202,8 +222,17 @@ func (s *Service) resultInput(ctx context.Context, j *Job, name, result, member 
 	case !out.Collection:
 		return []*command.Input{resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)}, nil
 	}
+	if lists != nil {
+		if in, err := s.collectionInput(ctx, j, declared, out, member, lists); in != nil || err != nil {
+			return []*command.Input{in}, err
+		}
+	}
 	var inputs []*command.Input
 	err := s.eachMember(ctx, j, out.Id, func(f *command.File) error {
+		if member == "" && f.IsFolder() {
+			return invalidInput(name, "result %s of job %s has a folder, and this code takes only files, because its "+
+				"definition has format 1; name one as consort:%s/%s/<path>", out.Id, job, job, out.Id)
+		}
 		if member == "" || f.Path == member {
 			inputs = append(
 				inputs, resultFile(name, job, out.Id+"/"+f.Path, path.Base(f.Path), f.Sha256, f.Size, f.ContentType),

@@ -43,7 +43,7 @@ func (s *Service) OpenResult(j *Job, o *command.Output) (*File, error) {
 	return s.openFile(j, o.FileName, o.Sha256, o.Size, o.ContentType)
 }
 
-// OpenInput opens the n-th (from 0) file given for an input. The caller closes it.
+// OpenInput opens the n-th (from 0) file given for an input; a folder as a tar file. The caller closes it.
 func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 	for _, in := range j.Spec.Inputs {
 		if in.Name != name {
@@ -57,6 +57,9 @@ func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 		}
 		if n == 0 && isHidden(in) {
 			return nil, errHiddenInput
+		}
+		if n == 0 && in.Folder != nil {
+			return s.openFolder(j, in)
 		}
 		if n == 0 {
 			return s.openFile(j, in.FileName, in.Sha256, in.Size, in.ContentType)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -21,6 +22,7 @@ type Uploads struct {
 	owner   string
 	max     int64 // bytes of the user's files; 0: no limit
 	left    int64 // -1: not read yet
+	holding sync.Mutex
 	holds   []func()
 }
 
@@ -31,20 +33,44 @@ func (s *Service) Uploads(p auth.Principal) *Uploads {
 
 // Put stores a file. It fails with command.ErrOverLimit if the user may not store so much.
 func (u *Uploads) Put(ctx context.Context, r io.Reader, limit int64) (content.File, error) {
-	if u.left < 0 {
-		if err := u.service.cfg.State.View(u.readLeft); err != nil {
-			return content.File{}, err
-		}
+	if err := u.reserve(0); err != nil {
+		return content.File{}, err
 	}
-	stored, err := u.service.cfg.Files.Put(ctx, r, min(limit, u.left))
+	stored, err := u.put(ctx, r, min(limit, u.left))
 	if errors.Is(err, content.ErrTooLarge) && u.left < limit {
-		return content.File{}, fmt.Errorf("%w: the files of your jobs would need more than %s; delete old jobs",
-			command.ErrOverLimit, config.Size(u.max).Text())
-	}
-	if err == nil {
-		u.holds = append(u.holds, u.service.cfg.Files.Hold(stored.SHA256))
+		return content.File{}, u.overLimit()
 	}
 	u.left -= stored.Size
+	return stored, err
+}
+
+// reserve counts bytes towards the user's limit.
+func (u *Uploads) reserve(size int64) error {
+	if u.left < 0 {
+		if err := u.service.cfg.State.View(u.readLeft); err != nil {
+			return err
+		}
+	}
+	if size > u.left {
+		return u.overLimit()
+	}
+	u.left -= size
+	return nil
+}
+
+func (u *Uploads) overLimit() error {
+	return fmt.Errorf("%w: the files of your jobs would need more than %s; delete old jobs",
+		command.ErrOverLimit, config.Size(u.max).Text())
+}
+
+// put stores and holds a file. Unlike the other methods, it may be called concurrently.
+func (u *Uploads) put(ctx context.Context, r io.Reader, limit int64) (content.File, error) {
+	stored, err := u.service.cfg.Files.Put(ctx, r, limit)
+	if err == nil {
+		u.holding.Lock()
+		defer u.holding.Unlock()
+		u.holds = append(u.holds, u.service.cfg.Files.Hold(stored.SHA256))
+	}
 	return stored, err
 }
 

@@ -114,7 +114,7 @@ func inputEntity(in *command.Input, sha string) string {
 func inputInfo(in *command.Input, sha string, size int64) FileInfo {
 	info := FileInfo{
 		SHA256: sha, Size: size, MediaType: in.ContentType, Name: in.FileName, Job: in.FromJob, Result: in.FromResult,
-		Upload: in.Upload,
+		Upload: in.Upload, Collection: in.Folder != nil,
 	}
 	if in.Url != "" {
 		info.URL = prov.PublicURL(in.Url)

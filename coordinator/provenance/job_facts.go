@@ -124,12 +124,12 @@ func addInputs(facts *prov.Job, j *jobs.Job) {
 	for _, in := range j.Spec.Inputs {
 		input := prov.Input{
 			Role: in.Name, SHA256: in.Sha256, MediaType: in.ContentType, Name: in.FileName,
-			Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult,
+			Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult, Collection: in.Folder != nil,
 		}
 		if in.Sha256 != "" { // the size of other files is unknown until an attempt fetches them
 			input.Size = &in.Size
 		}
-		if declared := j.Definition.Input(in.Name); declared != nil && !strings.HasSuffix(declared.File, "/") {
+		if declared := j.Definition.Input(in.Name); declared != nil && !declared.KeepsNames() && !declared.KeepEnding {
 			input.Path = declared.File
 		}
 		facts.Inputs = append(facts.Inputs, input)

@@ -83,9 +83,11 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 		result.Unlisted = o.Collection && o.Files > maxMembers
 		if o.Collection && !result.Unlisted {
 			err := s.cfg.Jobs.Members(ctx, j, o, func(f *command.File) error {
-				result.Members = append(result.Members, prov.Member{
-					Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: &f.Size,
-				})
+				if !f.IsFolder() {
+					result.Members = append(result.Members, prov.Member{
+						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: &f.Size,
+					})
+				}
 				return nil
 			})
 			if err != nil && !errors.Is(err, command.ErrNotFound) {

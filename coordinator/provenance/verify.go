@@ -193,7 +193,9 @@ func (e *evidence) checkResults(r *Report) {
 	files := map[string][]*command.File{}
 	for _, part := range e.parts {
 		for _, f := range part.Files {
-			files[f.Output] = append(files[f.Output], f)
+			if !f.IsFolder() {
+				files[f.Output] = append(files[f.Output], f)
+			}
 		}
 	}
 
@@ -253,7 +255,9 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 	members := map[string][]storedFile{}
 	for _, part := range e.parts {
 		for _, f := range part.Files {
-			members[f.Output] = append(members[f.Output], storedFile{what: f.Path, sha: f.Sha256})
+			if !f.IsFolder() {
+				members[f.Output] = append(members[f.Output], storedFile{what: f.Path, sha: f.Sha256})
+			}
 		}
 	}
 
@@ -265,12 +269,40 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 		good := choose(f.hidden, "unchanged", "SHA-256 "+f.sha)
 		r.add(f.what+": content", problem == "", choose(problem == "", good, problem))
 	}
+	if err := s.checkFolderInputs(ctx, r, e); err != nil {
+		return err
+	}
 
 	if e.job.Results == nil {
 		return nil
 	}
 	for _, o := range e.job.Results.Outputs {
-		if err := s.checkResultFiles(ctx, r, o, members[o.Id]); err != nil {
+		if err := s.checkResultFiles(ctx, r, "result "+o.Id, o, members[o.Id]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFolderInputs checks the files of the inputs that are folders.
+func (s *Service) checkFolderInputs(ctx context.Context, r *Report, e *evidence) error {
+	for _, in := range e.job.Spec.Inputs {
+		if in.Folder == nil || e.hidden[inputEntity(in, in.Sha256)] {
+			continue
+		}
+		what := "the files of input " + in.Name
+		list, err := s.cfg.Jobs.FolderOf(e.job, in)
+		if err != nil {
+			r.add(what+": content", false, "their list cannot be read")
+			continue
+		}
+		var files []storedFile
+		for _, f := range list {
+			if f.SHA256 != "" {
+				files = append(files, storedFile{what: f.Path, sha: f.SHA256})
+			}
+		}
+		if err := s.checkResultFiles(ctx, r, what, &command.Output{Collection: true}, files); err != nil {
 			return err
 		}
 	}
@@ -281,7 +313,9 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 const maxNamedFiles = 10
 
 // checkResultFiles compares the content of all files of a result with their hashes.
-func (s *Service) checkResultFiles(ctx context.Context, r *Report, o *command.Output, files []storedFile) error {
+func (s *Service) checkResultFiles(
+	ctx context.Context, r *Report, what string, o *command.Output, files []storedFile,
+) error {
 	if !o.Collection {
 		files = []storedFile{{what: o.FileName, sha: o.Sha256}}
 	}
@@ -304,13 +338,13 @@ func (s *Service) checkResultFiles(ctx context.Context, r *Report, o *command.Ou
 	switch {
 	case count > 0:
 		r.add(
-			"result "+o.Id+": content", false,
+			what+": content", false,
 			fmt.Sprintf("%d of %d files: %s", count, len(files), strings.Join(bad, "; ")),
 		)
 	case o.Collection:
-		r.add("result "+o.Id+": content", true, fmt.Sprintf("%d files", len(files)))
+		r.add(what+": content", true, fmt.Sprintf("%d files", len(files)))
 	default:
-		r.add("result "+o.Id+": content", true, "SHA-256 "+o.Sha256)
+		r.add(what+": content", true, "SHA-256 "+o.Sha256)
 	}
 	return nil
 }

@@ -207,6 +207,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.setClosed(body.SetClosed)
 	case *command.Command_PutFirst:
 		return t.putFirst(body.PutFirst)
+	case *command.Command_HoldFolder:
+		return t.holdFolder(body.HoldFolder)
 	case *command.Command_ForgetContent:
 		return t.forgetContent(body.ForgetContent)
 	case *command.Command_ExpireRequests:

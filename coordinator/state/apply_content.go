@@ -43,7 +43,7 @@ func (t *tx) removeReference(h holder, sha string) {
 }
 
 // forgetContent removes the records of files that have had no reference since before a time. It skips files that have a
-// reference again.
+// reference again. The list of a large folder needs several commands.
 func (t *tx) forgetContent(c *command.ForgetContent) *command.Result {
 	const maxFiles = 500
 	if len(c.Sha256) > maxFiles {
@@ -56,7 +56,8 @@ func (t *tx) forgetContent(c *command.ForgetContent) *command.Result {
 	}
 	for _, sha := range c.Sha256 {
 		content := new(Content)
-		if t.get(keyContent(sha), content) && content.ZeroSinceUs != 0 && content.ZeroSinceUs < c.BeforeUs {
+		if t.get(keyContent(sha), content) && content.ZeroSinceUs != 0 && content.ZeroSinceUs < c.BeforeUs &&
+			t.releaseFolder(sha) {
 			t.delete(keyContent(sha))
 			t.delete(keyUnreferenced(content.ZeroSinceUs, sha))
 		}

@@ -179,7 +179,7 @@ func (t *tx) updateInputReferences(id string, oldInputs, newInputs []*command.In
 	names := map[string][]string{} // of the inputs that use a result, by key
 	for _, in := range newInputs {
 		if in.Sha256 != "" {
-			t.addReference(h, in.Sha256, in.Size)
+			t.addReference(h, in.Sha256, in.StoredSize())
 		}
 		if in.Source == command.Input_JOB {
 			k := keyUsedBy(in.FromJob, in.FromResult, id)
@@ -223,7 +223,7 @@ func (t *tx) checkSources(inputs []*command.Input) *command.Result {
 				in.Name, in.FromJob)
 		}
 	}
-	return nil
+	return t.checkFolders(inputs)
 }
 
 // isInputOf reports whether a job has the file of in as an input, from the same source, and still has its files.

@@ -129,6 +129,9 @@ func logEntity(job string, l *command.LogFile) string { return prov.ResultID(job
 // addFileOccurrences stores the content of the files of a staged part. visibleEntity hides them until the commit.
 func (t *tx) addFileOccurrences(job string, epoch uint64, part int32, files []*command.File) {
 	for _, f := range files {
+		if f.IsFolder() {
+			continue
+		}
 		t.put(keyFile(job, f), &OccurrenceRecord{Kind: OccurrenceRecord_FILE, Job: job, Epoch: epoch, Part: part,
 			Output: f.Output, Path: f.Path})
 	}
@@ -150,7 +153,9 @@ func (t *tx) requestDigestOf(j *Job, f *command.Facts) []byte {
 		n := seen[in.Name]
 		seen[in.Name]++
 		if in.Source == command.Input_URL {
-			inputs[i] = &command.Input{Name: in.Name, Sha256: receivedSHA(f, in.Name, n)}
+			inputs[i] = &command.Input{
+				Name: in.Name, Sha256: receivedSHA(f, in.Name, n), FileName: in.FileName, Named: in.Named,
+			}
 		}
 	}
 	request, _ := RequestDigest(j.Digest, inputs, spec.Parameters, t.definition(j).Defaults)

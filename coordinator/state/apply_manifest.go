@@ -22,7 +22,7 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 			maxParts-1, command.MaxManifestPart)
 	}
 	for _, f := range c.Files {
-		if !ids.ValidSHA256(f.Sha256) || f.Size < 0 {
+		if !f.IsFolder() && (!ids.ValidSHA256(f.Sha256) || f.Size < 0) {
 			return refuseJob(j, command.Result_INVALID, "file %.256q: its SHA-256 or size is malformed", f.Path)
 		}
 	}
@@ -43,7 +43,9 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 	t.put(keyPart(c.Job, c.Epoch, c.Part), &ManifestPart{Files: c.Files})
 	h := jobHolder(c.Job, c.Epoch)
 	for _, f := range c.Files {
-		t.addReference(h, f.Sha256, f.Size)
+		if !f.IsFolder() {
+			t.addReference(h, f.Sha256, f.Size)
+		}
 	}
 	t.addFileOccurrences(c.Job, c.Epoch, c.Part, c.Files)
 	return jobResult(j)

@@ -191,7 +191,7 @@ func (t *tx) purgeSpec(j *Job, resultsUsed bool) {
 		bare := &Spec{Externals: spec.Externals}
 		for _, in := range spec.Inputs {
 			bare.Inputs = append(bare.Inputs, &command.Input{Name: in.Name, Source: in.Source, Sha256: in.Sha256,
-				Size: in.Size, FromJob: in.FromJob, FromResult: in.FromResult, Upload: in.Upload})
+				Size: in.Size, FromJob: in.FromJob, FromResult: in.FromResult, Upload: in.Upload, Folder: in.Folder})
 		}
 		t.put(keySpec(j.Id), bare)
 		return

@@ -61,6 +61,9 @@ func (t *tx) copyParts(old *Job, id string, epoch uint64, parts int32) *command.
 				old.Id, maxReuseFiles)
 		}
 		for _, f := range part.Files {
+			if f.IsFolder() {
+				continue
+			}
 			if !t.has(keyContent(f.Sha256)) {
 				return refuse(command.Result_NOT_FOUND, "the content of file %.256q of job %s was deleted", f.Path, old.Id)
 			}

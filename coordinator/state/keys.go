@@ -27,7 +27,8 @@ const Format = 5
 //	entity  16 bytes, the start of the SHA-256 of the local name of a provenance entity's ent: identifier. Names can be
 //	        long; the value has the name where it is needed
 //	holder  the owner of a reference to a file: "j" id u64 (inputs of a job: epoch 0; outputs of an attempt: its epoch),
-//	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest)
+//	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest),
+//	        "f" sha (files of a folder: its list)
 //
 // The comments show the parts and, after them, the value. Keys that list something have no value: they are indexes.
 // TestKeys fixes the bytes.
@@ -103,6 +104,7 @@ const (
 	tagContent      = 'c' // c sha                                           Content
 	tagUnreferenced = 'z' // z u64:since sha                                 files without references, longest unused first
 	tagReference    = 'R' // R sha holder                                    references by file
+	tagFolder       = '5' // 5 sha                                           Folder, of the list with that hash
 	tagReferenceOf  = 'H' // H holder sha                                    references by holder
 
 	// Provenance.
@@ -118,6 +120,7 @@ const (
 	holderJob        = 'j'
 	holderLogs       = 'l'
 	holderDefinition = 'd'
+	holderFolder     = 'f'
 )
 
 // The kinds of tagSearch, with the texts of each.
@@ -201,6 +204,7 @@ func keySiteToken(sha256 []byte) key          { return newKey(tagSiteToken).byte
 func keyClosed(definition string) key         { return newKey(tagClosed).text(definition) }
 func keyAlias(alias string) key               { return newKey(tagAlias).text(alias) }
 func keyContent(sha string) key               { return newKey(tagContent).sha(sha) }
+func keyFolder(sha string) key                { return newKey(tagFolder).sha(sha) }
 func keyDestroy(us int64, id string) key      { return newKey(tagDestroy).u64(uint64(us)).raw(id) }
 
 func keyUser(name string) key        { return newKey(tagUser).text(name) }
@@ -306,6 +310,8 @@ func jobHolder(id string, epoch uint64) holder {
 func logHolder(id string, epoch uint64) holder {
 	return holder(newKey(holderLogs).attempt(id, epoch))
 }
+
+func folderHolder(list string) holder { return holder(newKey(holderFolder).sha(list)) }
 
 func definitionHolder(digest string) holder {
 	return holder(newKey(holderDefinition).text(digest))

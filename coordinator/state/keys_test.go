@@ -80,6 +80,8 @@ func TestKeys(t *testing.T) {
 		{"notice", keyNotice("mail", "al", 1, id), "6f6d61696c0001616c0001" + one + idHex},
 		{"usage", keyUsage("al"), "42616c0001"},
 		{"content", keyContent(sum), "63" + sum},
+		{"folder", keyFolder(sum), "35" + sum},
+		{"reference of a folder", keyReferenceOf(folderHolder(sum), sum), "4866" + sum + sum},
 		{"unreferenced", keyUnreferenced(1, sum), "7a" + one + sum},
 		{"reference of a job", keyReference(sum, jobHolder(id, 1)), "52" + sum + "6a" + idHex + one},
 		{"reference of logs", keyReferenceOf(logHolder(id, 1), sum), "486c" + idHex + one + sum},

@@ -73,7 +73,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -1660,6 +1660,59 @@ func (x *Content) GetRefs() int64 {
 	return 0
 }
 
+// Folder says how many of its files the list of a folder holds.
+type Folder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Parts         int32                  `protobuf:"varint,1,opt,name=parts,proto3" json:"parts,omitempty"` // of HoldFolder
+	Complete      bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Folder) Reset() {
+	*x = Folder{}
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Folder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Folder) ProtoMessage() {}
+
+func (x *Folder) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Folder.ProtoReflect.Descriptor instead.
+func (*Folder) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Folder) GetParts() int32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *Folder) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 // Request is the result of a request with an idempotency key.
 type Request struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1672,7 +1725,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1737,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1750,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Request) GetHash() []byte {
@@ -1734,7 +1787,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1746,7 +1799,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1759,7 +1812,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -1813,7 +1866,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +1878,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +1891,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -1907,7 +1960,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +1972,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +1985,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2013,7 +2066,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2025,7 +2078,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2038,7 +2091,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *User) GetName() string {
@@ -2150,7 +2203,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2215,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2228,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -2206,7 +2259,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2218,7 +2271,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2231,7 +2284,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Group) GetName() string {
@@ -2296,7 +2349,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2361,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2374,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Token) GetId() string {
@@ -2412,7 +2465,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2424,7 +2477,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2437,7 +2490,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Session) GetMethod() string {
@@ -2467,7 +2520,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2532,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2545,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -2536,7 +2589,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2548,7 +2601,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2561,7 +2614,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -2610,7 +2663,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2675,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2688,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -2714,7 +2767,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2779,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2792,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -2777,7 +2830,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2842,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2855,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Link) GetId() string {
@@ -2852,7 +2905,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2917,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +2930,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3084,7 +3137,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aContent\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\rzero_since_us\x18\x02 \x01(\x03R\vzeroSinceUs\x12\x12\n" +
-	"\x04refs\x18\x03 \x01(\x03R\x04refs\"j\n" +
+	"\x04refs\x18\x03 \x01(\x03R\x04refs\":\n" +
+	"\x06Folder\x12\x14\n" +
+	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x1a\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"j\n" +
 	"\aRequest\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x122\n" +
 	"\x06result\x18\x02 \x01(\v2\x1a.consort.command.v1.ResultR\x06result\x12\x17\n" +
@@ -3226,7 +3282,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(OccurrenceRecord_Kind)(0),              // 0: consort.state.v1.OccurrenceRecord.Kind
 	(*Meta)(nil),                            // 1: consort.state.v1.Meta
@@ -3244,65 +3300,66 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*Site)(nil),                            // 13: consort.state.v1.Site
 	(*ClosedDefinition)(nil),                // 14: consort.state.v1.ClosedDefinition
 	(*Content)(nil),                         // 15: consort.state.v1.Content
-	(*Request)(nil),                         // 16: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 17: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 18: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 19: consort.state.v1.Retraction
-	(*User)(nil),                            // 20: consort.state.v1.User
-	(*Invitation)(nil),                      // 21: consort.state.v1.Invitation
-	(*Group)(nil),                           // 22: consort.state.v1.Group
-	(*Token)(nil),                           // 23: consort.state.v1.Token
-	(*Session)(nil),                         // 24: consort.state.v1.Session
-	(*Access)(nil),                          // 25: consort.state.v1.Access
-	(*Usage)(nil),                           // 26: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 27: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 28: consort.state.v1.Sharing
-	(*Link)(nil),                            // 29: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 30: consort.state.v1.EndedJobs
-	(*command.FeatureLevel)(nil),            // 31: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 32: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 33: consort.command.v1.Comparison
-	(*command.Parameter)(nil),               // 34: consort.command.v1.Parameter
-	(*command.Input)(nil),                   // 35: consort.command.v1.Input
-	(*command.Resources)(nil),               // 36: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 37: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 38: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),                   // 39: consort.command.v1.Facts
-	(*command.File)(nil),                    // 40: consort.command.v1.File
-	(*command.Output)(nil),                  // 41: consort.command.v1.Output
-	(*command.BundleFile)(nil),              // 42: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 43: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 44: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 45: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0),             // 46: consort.command.v1.SetAccess.Kind
+	(*Folder)(nil),                          // 16: consort.state.v1.Folder
+	(*Request)(nil),                         // 17: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 18: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 19: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 20: consort.state.v1.Retraction
+	(*User)(nil),                            // 21: consort.state.v1.User
+	(*Invitation)(nil),                      // 22: consort.state.v1.Invitation
+	(*Group)(nil),                           // 23: consort.state.v1.Group
+	(*Token)(nil),                           // 24: consort.state.v1.Token
+	(*Session)(nil),                         // 25: consort.state.v1.Session
+	(*Access)(nil),                          // 26: consort.state.v1.Access
+	(*Usage)(nil),                           // 27: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 28: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 29: consort.state.v1.Sharing
+	(*Link)(nil),                            // 30: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 31: consort.state.v1.EndedJobs
+	(*command.FeatureLevel)(nil),            // 32: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 33: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 34: consort.command.v1.Comparison
+	(*command.Parameter)(nil),               // 35: consort.command.v1.Parameter
+	(*command.Input)(nil),                   // 36: consort.command.v1.Input
+	(*command.Resources)(nil),               // 37: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 38: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 39: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),                   // 40: consort.command.v1.Facts
+	(*command.File)(nil),                    // 41: consort.command.v1.File
+	(*command.Output)(nil),                  // 42: consort.command.v1.Output
+	(*command.BundleFile)(nil),              // 43: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 44: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 45: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 46: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0),             // 47: consort.command.v1.SetAccess.Kind
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	31, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	32, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	32, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	33, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	3,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	33, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	34, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	6,  // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	28, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	34, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	35, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	36, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	37, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	29, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	35, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	36, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	37, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	38, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	8,  // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	38, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	39, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	40, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	41, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	42, // 15: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	34, // 16: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	43, // 17: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	44, // 18: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	45, // 19: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	39, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	40, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	41, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	42, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	43, // 15: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	35, // 16: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	44, // 17: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	45, // 18: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	46, // 19: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	0,  // 20: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	19, // 21: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	21, // 22: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	24, // 23: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	46, // 24: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	29, // 25: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	20, // 21: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	22, // 22: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	25, // 23: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	47, // 24: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	30, // 25: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
 	26, // [26:26] is the sub-list for method output_type
 	26, // [26:26] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
@@ -3321,7 +3378,7 @@ func file_coordinator_state_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

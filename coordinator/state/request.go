@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"hash"
 	"slices"
 
@@ -11,7 +12,8 @@ import (
 )
 
 // RequestDigest returns a digest of what a job computes: the definition's digest, the names and SHA-256 of the inputs,
-// and the values of all parameters, including defaults. The order of inputs and parameters does not matter.
+// and the values of all parameters, including defaults. The order of inputs and parameters does not matter. File
+// names count where the code sees them.
 //
 // It returns false for a job that cannot be reused: it has a secret parameter, or an input whose content is not known.
 // Digests are stored, so this function must always return the same one for the same request.
@@ -21,7 +23,8 @@ func RequestDigest(digest string, inputs []*command.Input, parameters, defaults 
 		return nil, false
 	}
 	inputs = slices.SortedFunc(slices.Values(inputs), func(a, b *command.Input) int {
-		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetSha256(), b.GetSha256()))
+		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetSha256(), b.GetSha256()),
+			cmp.Compare(a.GetFileName(), b.GetFileName()))
 	})
 	parameters = effectiveParameters(parameters, defaults)
 	slices.SortStableFunc(parameters, func(a, b *command.Parameter) int { return cmp.Compare(a.GetName(), b.GetName()) })
@@ -32,7 +35,11 @@ func RequestDigest(digest string, inputs []*command.Input, parameters, defaults 
 	h.number(len(inputs))
 	for _, in := range inputs {
 		h.text(in.GetName())
-		h.text(in.GetSha256())
+		if in.GetNamed() {
+			h.text(fmt.Sprint(in.Sha256, " ", in.Folder != nil, " ", in.FileName))
+		} else {
+			h.text(in.GetSha256())
+		}
 	}
 	h.number(len(parameters))
 	for _, p := range parameters {

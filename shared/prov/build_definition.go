@@ -207,7 +207,8 @@ func (b *builder) linkFileDescription(file QName, mediaType, part, role string, 
 			continue
 		}
 		for i, c := range f.ContentTypes {
-			if c != "" && c == mediaType {
+			// Where an output declares no type, the ending of each file gives one.
+			if c != "" && c == mediaType || part == PartGenerated && c == "application/octet-stream" && mediaType != "" {
 				b.addInfluence(file, b.fileDescriptionID(part, f, i), typeDescription)
 				return
 			}

@@ -83,6 +83,9 @@ func (b *builder) usageTime() (at time.Time, wereUsed bool) {
 func (b *builder) addInputFile(in *Input, id QName) {
 	var l attrList
 	l.addTypes(typeDataset)
+	if in.Collection {
+		l.addTypes(provTerm("Collection"))
+	}
 	if in.Redacted != "" {
 		l.addTypes(fedTerm("Redacted"))
 	}
@@ -93,7 +96,11 @@ func (b *builder) addInputFile(in *Input, id QName) {
 	if in.URL != "" {
 		l.add(nameLocation, AnyURI(PublicURL(in.URL)))
 	}
-	b.addFile(id, l, in.MediaType, in.SHA256, in.Size)
+	if in.Collection {
+		b.addFileEntity(id, l, in.MediaType, in.SHA256, in.Size)
+	} else {
+		b.addFile(id, l, in.MediaType, in.SHA256, in.Size)
+	}
 	if in.Upload != "" {
 		b.linkFileDescription(id, in.MediaType, PartUsed, in.Role, b.job.Definition.Inputs)
 		b.addAttribution(id, "Provider")

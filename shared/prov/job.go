@@ -157,6 +157,8 @@ type Input struct {
 	SHA256    string `json:"sha256,omitempty"`
 	Size      *int64 `json:"size,omitempty"` // bytes
 	MediaType string `json:"media_type,omitempty"`
+	// Collection is set for a folder or a collection. SHA256 is then that of the list of its files.
+	Collection bool `json:"collection,omitempty"`
 	// Upload is the id of an uploaded file, Name the file name it came with.
 	Upload string `json:"upload,omitempty"`
 	Name   string `json:"name,omitempty"`

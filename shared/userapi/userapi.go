@@ -101,6 +101,10 @@ type Input struct {
 	FromURL     string `json:"fromUrl,omitempty"` // without secrets; SHA256 and Size are those of the downloaded file
 	URL         string `json:"url"`               // to download the file from the coordinators
 
+	// Folder is set for a folder or a collection. SHA256 is then that of the list of its files, and URL gives a tar file.
+	Folder bool  `json:"folder,omitempty"`
+	Files  int64 `json:"files,omitempty"` // in the folder
+
 	SameAs    []string        `json:"sameAs,omitempty"`    // up to 10 results with the same content, as qualified names
 	Retracted *ProvRetraction `json:"retracted,omitempty"` // set if the file should not be used
 }

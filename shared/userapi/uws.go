@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/filelist"
 	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/uws"
@@ -35,6 +36,7 @@ type Upload struct {
 	FileName string
 	Content  io.ReaderAt // read again for each try
 	Size     int64       // bytes
+	Folder   bool        // Content is a tar file with the content of a folder; needs a definition of format 2
 }
 
 // Submission is a new job.
@@ -210,6 +212,9 @@ func multipartForm(fields []Field, uploads []Upload) (*form, error) {
 		header := textproto.MIMEHeader{}
 		header.Set("Content-Disposition", multipart.FileContentDisposition(u.Input, u.FileName))
 		header.Set("Content-Type", "application/octet-stream")
+		if u.Folder {
+			header.Set("Content-Type", filelist.TarType)
+		}
 		if _, err := w.CreatePart(header); err != nil {
 			return nil, fmt.Errorf("write file %s: %w", u.FileName, err)
 		}

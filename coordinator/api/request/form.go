@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/filelist"
 )
 
 // Limits are the limits of a form. Files go to the disk, so memory is limited by Form alone.
@@ -32,6 +33,11 @@ func FormLimits() Limits {
 // Store stores uploaded files.
 type Store interface {
 	Put(ctx context.Context, r io.Reader, limit int64) (content.File, error)
+}
+
+// FolderStore is a Store that also takes folders.
+type FolderStore interface {
+	PutFolder(ctx context.Context, name string, archive io.Reader, fileLimit, totalLimit int64) (filelist.List, error)
 }
 
 // Form has the fields and files of a request. Names match in any case (DALI 1.1, section 3.1): all values of a name are

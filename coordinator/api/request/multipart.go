@@ -2,6 +2,7 @@ package request
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/shared/filelist"
 )
 
 // headerAllowance is what the header of each file, and the buffer of the reader, may add to the limit of a form.
@@ -163,6 +165,9 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	}
 
 	source := &errorRecorder{r: r}
+	if upload.ContentType == filelist.TarType {
+		return p.storeFolder(ctx, upload, source)
+	}
 	stored, err := p.store.Put(ctx, source, p.limits.File)
 	switch {
 	case errors.Is(err, content.ErrTooLarge):
@@ -178,6 +183,40 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	p.form.Files = append(p.form.Files, upload)
 	return nil
 }
+
+// storeFolder stores the files of a tar file that stands for a folder.
+func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source *errorRecorder) error {
+	store, ok := p.store.(FolderStore)
+	if !ok {
+		return httperror.BadRequest("this address does not accept folders")
+	}
+	upload.FileName = cmp.Or(upload.FileName, upload.Name)
+	about, total := "the folder "+shorten(upload.FileName), p.limits.File*int64(p.limits.Files-len(p.form.Files))
+	list, err := store.PutFolder(ctx, upload.FileName, source, p.limits.File, total)
+	switch {
+	case source.err != nil:
+		return source.err
+	case errors.Is(err, content.ErrTooLarge):
+		return httperror.TooLarge(fmt.Sprintf("%s is too large: %v; the limit is %s for a file, and %s for all",
+			about, err, formatSize(p.limits.File), formatSize(total)))
+	case errors.Is(err, filelist.ErrTooMany):
+		return httperror.TooLarge(fmt.Sprintf("%s has %v", about, err))
+	case errors.Is(err, filelist.ErrBadTar), errors.Is(err, filelist.ErrBadPath):
+		return httperror.BadRequest(fmt.Sprintf("%s: %v", about, err))
+	case err != nil:
+		return fmt.Errorf("%w: %w", errStore, err)
+	}
+	if _, err := io.CopyN(io.Discard, source, maxTarPadding); err == nil {
+		return httperror.BadRequest(about + ": there are data after the end of the tar file")
+	}
+	upload.Folder, upload.ContentType = list, ""
+	upload.Content = content.File{SHA256: filelist.Hash(list.Text()), Size: list.Size()}
+	p.form.Files = append(p.form.Files, upload)
+	return nil
+}
+
+// maxTarPadding is more than tar programs add after the end mark.
+const maxTarPadding = 1 << 20
 
 // errorRecorder keeps the error of a reader. It shows whether storing a file failed because of the client or of the
 // disk.

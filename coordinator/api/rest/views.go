@@ -101,6 +101,7 @@ func inputViews(c *fiber.Ctx, j *jobs.Job) []userapi.Input {
 			Name: in.Name, Source: source, FileName: in.FileName, SHA256: in.Sha256, Size: in.Size,
 			ContentType: in.ContentType, FromJob: in.FromJob, FromResult: in.FromResult,
 			FromURL: publicURL(in.Url), URL: jobURL(c, j.Job) + request.EscapePath("parameters", parameter),
+			Folder: in.Folder != nil, Files: in.GetFolder().GetFiles(),
 		})
 	}
 	return views

@@ -315,7 +315,7 @@ func messageType(p *filePreview, contentType string) string {
 func (v *jobView) mainInput(ctx context.Context, until time.Time, d *jobData) *jobResults {
 	for _, in := range d.Spec.Inputs {
 		declared := d.Definition.Input(in.Name)
-		if in.Sha256 == "" || declared == nil || declared.Usage != "Main" {
+		if in.Sha256 == "" || in.Folder != nil || declared == nil || declared.Usage != "Main" {
 			continue
 		}
 		f, err := v.Jobs.OpenInput(d.Job, in.Name, 0)

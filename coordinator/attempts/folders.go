@@ -1,0 +1,92 @@
+package attempts
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/singleflight"
+
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/shared/filelist"
+)
+
+// maxKeptMembers limits the files of all lists in memory, at about 100 bytes each.
+const maxKeptMembers = 4 * filelist.MaxFiles
+
+// folderMembers has the hashes of the files of folders that sites fetch. A site asks for each file on its own.
+type folderMembers struct {
+	reading singleflight.Group
+
+	mu    sync.Mutex
+	lists map[string][]string // sorted, by the hash of the list
+	total int
+}
+
+// findInFolders returns the input whose folder has a file, or nil. With an error, it is the one whose list is unreadable.
+func (s *Service) findInFolders(inputs []*command.Input, sha256 string) (*command.Input, error) {
+	for _, in := range inputs {
+		if in.Folder == nil {
+			continue
+		}
+		hashes, err := s.folders.get(in.Sha256, s.cfg.Files.Open)
+		if _, found := slices.BinarySearch(hashes, sha256); found || err != nil {
+			return in, err
+		}
+	}
+	return nil, nil
+}
+
+func (m *folderMembers) get(list string, open func(string) (*content.Reader, error)) ([]string, error) {
+	m.mu.Lock()
+	hashes, kept := m.lists[list]
+	m.mu.Unlock()
+	if kept {
+		return hashes, nil
+	}
+
+	read, err, _ := m.reading.Do(list, func() (any, error) {
+		hashes, err := readHashes(list, open)
+		if err == nil {
+			m.keep(list, hashes)
+		}
+		return hashes, err
+	})
+	return read.([]string), err
+}
+
+// keep drops lists at random when there is no room.
+func (m *folderMembers) keep(list string, hashes []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for other, its := range m.lists {
+		if other == list || m.total+len(hashes) > maxKeptMembers {
+			delete(m.lists, other)
+			m.total -= len(its) + 1
+		}
+	}
+	if m.lists == nil {
+		m.lists = map[string][]string{}
+	}
+	m.lists[list], m.total = hashes, m.total+len(hashes)+1
+}
+
+func readHashes(list string, open func(string) (*content.Reader, error)) (hashes []string, _ error) {
+	f, err := open(list)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(f)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := filelist.Parse(text)
+	for _, e := range entries {
+		hashes = append(hashes, strings.Clone(e.SHA256))
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes), err
+}

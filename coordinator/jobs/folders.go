@@ -1,0 +1,179 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+)
+
+// folderLists has the lists of the folders that a request brings or names, by their SHA-256.
+type folderLists map[string]filelist.List
+
+// add makes in the input for a list.
+func (lists folderLists) add(in *command.Input, list filelist.List) {
+	text, items := list.Text(), list.Items()
+	in.Sha256, in.Size = filelist.Hash(text), list.Size()
+	in.Folder = &command.Folder{ListSize: int64(len(text)), Files: int64(list.Files()), Items: int64(len(items))}
+	for _, item := range items {
+		in.Folder.LargestItem = max(in.Folder.LargestItem, item.Size())
+	}
+	if lists != nil { // otherwise checkFolder refuses the input
+		lists[in.Sha256] = list
+	}
+}
+
+// checkFolder refuses a folder for an input that cannot take one.
+func checkFolder(d *definition.Definition, declared *definition.Input, in *command.Input) error {
+	if problem := d.FolderProblem(declared); in.Folder != nil && problem != "" {
+		return invalidInput(declared.Name, "%.100q is a folder or a collection, and %s", in.FileName, problem)
+	}
+	return nil
+}
+
+// itemsOf returns as how many files in counts for its input, and the bytes of the largest. A collection is one folder
+// for an input that takes one file.
+func itemsOf(declared *definition.Input, in *command.Input) (count, largest int64) {
+	if in.Folder == nil || !declared.Multiplicity.Many() {
+		return 1, in.Size
+	}
+	return in.Folder.Items, in.Folder.LargestItem
+}
+
+// holdFolders stores lists, and makes them hold their files. That must precede the command that gives them to a job.
+func (s *Service) holdFolders(ctx context.Context, p auth.Principal, lists folderLists) error {
+	for sum, list := range lists {
+		inUse := false
+		err := s.view(ctx, func(v *state.View) error {
+			inUse = v.IsFolderInUse(sum)
+			return nil
+		})
+		if err == nil && !inUse {
+			err = s.holdFolder(ctx, p, list)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelist.List) error {
+	text := list.Text()
+	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(text), int64(len(text)))
+	if err != nil {
+		return fmt.Errorf("store the list of a folder: %w", err)
+	}
+	var files []*command.File
+	for _, e := range list {
+		if !filelist.IsFolder(e.Path) {
+			files = append(files, &command.File{Sha256: e.SHA256, Size: e.Size})
+		}
+	}
+	for part := int32(0); part == 0 || len(files) > 0; part++ {
+		n := min(len(files), command.MaxManifestPart)
+		_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.HoldFolder{
+			Sha256: stored.SHA256, Size: stored.Size, Part: part, Files: files[:n], Last: n == len(files),
+		}))
+		if err != nil {
+			return err
+		}
+		files = files[n:]
+	}
+	return nil
+}
+
+// collectionInput returns a collection, or a folder in it, as one input. It returns nil for what is just one file.
+func (s *Service) collectionInput(
+	ctx context.Context, j *Job, declared *definition.Input, out *command.Output, member string, lists folderLists,
+) (*command.Input, error) {
+	var entries []filelist.Entry
+	err := s.eachMember(ctx, j, out.Id, func(f *command.File) error {
+		if member == "" || strings.HasPrefix(f.Path, member+"/") {
+			entries = append(entries, filelist.Entry{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+		}
+		return nil
+	})
+	if err != nil || len(entries) == 0 {
+		return nil, err
+	}
+
+	in := resultFile(declared.Name, j.Id, out.Id, out.Id, "", 0, out.ContentType)
+	isRoot := func(e filelist.Entry) bool { return e.Path == member+"/" }
+	switch hasFolders := slices.ContainsFunc(entries, func(e filelist.Entry) bool { return e.SHA256 == "" }); {
+	case member != "":
+		in.FromResult += "/" + member
+		if !slices.ContainsFunc(entries, isRoot) {
+			entries = append(entries, filelist.Entry{Path: member + "/"})
+		}
+	case !hasFolders && (len(entries) == 1 || declared.Unpack): // each archive is unpacked on its own
+		return nil, nil
+	}
+	list, err := filelist.New(entries)
+	if err != nil {
+		return nil, invalidInput(declared.Name, "result %s of job %s: %v", out.Id, j.Id, err)
+	}
+	if root := list.Root(); root == list[0].Path {
+		in.FileName = path.Base(root)
+	}
+	lists.add(in, list)
+	return in, nil
+}
+
+// openFolder opens an input that is a folder or a collection, as a tar file.
+func (s *Service) openFolder(j *Job, in *command.Input) (*File, error) {
+	list, err := s.FolderOf(j, in)
+	if err != nil {
+		return nil, err
+	}
+	archive, err := filelist.NewTar(list, list.Root(), func(e filelist.Entry) (filelist.File, error) {
+		return s.cfg.Files.Open(e.SHA256)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &File{
+		Reader: content.NewReader(archive, archive.Size()), Name: in.FileName + ".tar", ContentType: filelist.TarType,
+		Size: archive.Size(),
+	}, nil
+}
+
+// FolderOf returns the list of an input that is a folder or a collection.
+func (s *Service) FolderOf(j *Job, in *command.Input) (filelist.List, error) {
+	f, err := s.openFile(j, in.FileName, in.Sha256, in.Folder.ListSize, "")
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(f)
+	if err != nil {
+		return nil, err
+	}
+	list, err := filelist.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	return list, s.cfg.State.View(func(v *state.View) error {
+		for i, e := range list {
+			if e.SHA256 == "" {
+				continue
+			}
+			stored, err := v.Content(e.SHA256)
+			if err != nil {
+				return fmt.Errorf("%w: %s of input %s", command.ErrNotFound, e.Path, in.Name)
+			}
+			list[i].Size = stored.Size
+		}
+		return nil
+	})
+}
