@@ -38,7 +38,7 @@ The exit status is 3 if the job would have failed.`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return a.try(cmd, args[0], &f) })
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
-	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE` or NAME=URL; repeatable")
+	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=@FOLDER or NAME=URL; repeatable")
 	flags.StringVarP(&f.dir, "dir", "d", "", "new `folder` for the files of the job (default: a temporary one)")
 	flags.StringVar(&f.policy, "policy", "", "`file` with the environment and software of a site")
 	return cmd
@@ -70,7 +70,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	}
 	for _, u := range s.Uploads {
 		content := io.NewSectionReader(u.Content, 0, u.Size)
-		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content})
+		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content, Folder: u.Folder})
 	}
 
 	if job.Dir, err = newTryFolder(f.dir); err != nil {
@@ -120,6 +120,12 @@ func (a *App) printTried(t *attempt.Tried) error {
 	}
 	for _, o := range t.Outputs {
 		facts = append(facts, [2]string{"output " + o.Name, o.Path + " (" + bytesText(o.Size) + ")"})
+	}
+	for _, note := range t.Notes {
+		facts = append(facts, [2]string{"note", note})
+	}
+	for _, path := range t.NotKept {
+		facts = append(facts, [2]string{"not kept", path})
 	}
 	return a.printFacts(facts)
 }

@@ -242,6 +242,9 @@ func inputRows(inputs []userapi.Input) [][]string {
 			from += " RETRACTED: " + i.Retracted.Reason
 		}
 		size := bytesText(i.Size)
+		if i.Folder {
+			size += fmt.Sprintf(" in %d files", i.Files)
+		}
 		if i.SHA256 == "" { // a URL that was not fetched yet
 			size = ""
 		}

@@ -176,7 +176,7 @@ func (a *App) addSameInputs(
 		if name == "" {
 			name = in.Name
 		}
-		s.Uploads = append(s.Uploads, userapi.Upload{Input: in.Name, FileName: name, Content: f, Size: size})
+		s.Uploads = append(s.Uploads, userapi.Upload{Input: in.Name, FileName: name, Content: f, Size: size, Folder: in.Folder})
 	}
 	return closeFiles, nil
 }
@@ -192,7 +192,7 @@ func fetchInput(ctx context.Context, c *userapi.Client, in *userapi.Input) (*os.
 		size, err = io.Copy(io.MultiWriter(f, sum), r)
 		return err
 	})
-	if err == nil && in.SHA256 != "" && hex.EncodeToString(sum.Sum(nil)) != in.SHA256 {
+	if err == nil && in.SHA256 != "" && !in.Folder && hex.EncodeToString(sum.Sum(nil)) != in.SHA256 {
 		err = userapi.ErrHash
 	}
 	if err = errors.Join(err, os.Remove(f.Name())); err != nil {

@@ -39,6 +39,7 @@ Set parameters with -p. For several values of one parameter, repeat -p.
 
 Set inputs with -f:
   -f NAME=@FILE               a file on this machine; @- is standard input
+  -f NAME=@FOLDER             a folder with all its content, if the definition has format 2
   -f NAME=consort:JOB/RESULT  a result of an earlier job
   -f NAME=URL                 an http or https URL, which the site fetches
 
@@ -143,6 +144,9 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		}
 	}
 
+	if err := checkFolders(ctx, c, &s); err != nil {
+		return err
+	}
 	if f.dryRun {
 		return a.dryRun(ctx, c, &s, f.inputs)
 	}
@@ -295,7 +299,7 @@ func looksLikeFile(value string) bool {
 func (a *App) addInputs(
 	cmd *cobra.Command, c *userapi.Client, given []string, s *userapi.Submission,
 ) (closeFiles func(), err error) {
-	var files []*os.File
+	var files []io.Closer
 	closeFiles = func() {
 		for _, f := range files {
 			f.Close()
@@ -312,6 +316,16 @@ func (a *App) addInputs(
 				return closeFiles, err
 			}
 			s.Fields = append(s.Fields, userapi.Field{Name: name, Value: value})
+			continue
+		}
+		if info, err := os.Stat(file); err == nil && info.IsDir() && file != "-" {
+			archive, folder, err := a.openInputFolder(file)
+			if err != nil {
+				return closeFiles, fmt.Errorf("input %s: %w", name, err)
+			}
+			files = append(files, archive)
+			s.Uploads = append(s.Uploads,
+				userapi.Upload{Input: name, FileName: folder, Content: archive, Size: archive.Size(), Folder: true})
 			continue
 		}
 		f, size, err := a.openInput(file)
@@ -362,9 +376,6 @@ func (a *App) openInput(name string) (*os.File, int64, error) {
 			return nil, 0, err
 		}
 		info, err := f.Stat()
-		if err == nil && info.IsDir() {
-			err = fmt.Errorf("%s is a folder; pack it into one file, for example with tar", name)
-		}
 		if err != nil {
 			f.Close()
 			return nil, 0, err

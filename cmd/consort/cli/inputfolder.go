@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/shared/filelist"
+	"consort/shared/userapi"
+)
+
+// inputFolder is a folder of this machine that is sent as an input.
+type inputFolder struct {
+	entries []filelist.Entry
+	paths   map[string]string // on this machine, by the path of the entry
+	notify  func(format string, args ...any)
+}
+
+// openInputFolder returns a folder as a tar file, and its name. Links are sent as what they lead to.
+func (a *App) openInputFolder(dir string) (archive *filelist.Tar, name string, err error) {
+	if name, err = filepath.Abs(dir); err != nil {
+		return nil, "", err
+	}
+	f := &inputFolder{paths: map[string]string{}, notify: a.notify}
+	name = f.storedName(name)
+	if err := f.add(dir, name, nil); err != nil {
+		return nil, "", err
+	}
+	list, err := filelist.New(f.entries)
+	if err != nil {
+		return nil, "", fmt.Errorf("%s: %w", dir, err)
+	}
+	archive, err = filelist.NewTar(list, name+"/", func(e filelist.Entry) (filelist.File, error) {
+		return os.Open(f.paths[e.Path])
+	})
+	return archive, name, err
+}
+
+// add adds a file, or a folder with its content. above has the folders in which it is.
+func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
+	info, err := os.Stat(local)
+	switch {
+	case err != nil:
+		return err
+	case len(f.entries) > 2*filelist.MaxFiles:
+		return filelist.ErrTooMany
+	case info.Mode().IsRegular():
+		file, err := os.Open(local) // now, because an error during the upload looks like one of the connection
+		if err != nil {
+			return err
+		}
+		f.entries, f.paths[stored] = append(f.entries, filelist.Entry{Path: stored, Size: info.Size()}), local
+		return file.Close()
+	case !info.IsDir():
+		return fmt.Errorf("%q is a pipe, a socket or a device, which cannot be sent", local)
+	case slices.ContainsFunc(above, func(other fs.FileInfo) bool { return os.SameFile(info, other) }):
+		return fmt.Errorf("%q is a link to a folder that contains it", local)
+	}
+
+	content, err := os.ReadDir(local)
+	if err == nil && len(content) == 0 {
+		f.entries = append(f.entries, filelist.Entry{Path: stored + "/"})
+	}
+	for i := 0; i < len(content) && err == nil; i++ {
+		inside := filepath.Join(local, content[i].Name())
+		err = f.add(inside, stored+"/"+f.storedName(inside), append(above, info))
+	}
+	return err
+}
+
+// storedName returns the name under which a file or folder is sent.
+func (f *inputFolder) storedName(local string) string {
+	dir, name := filepath.Split(local)
+	stored := filelist.StoredName(name, func(other string) bool {
+		_, err := os.Lstat(dir + other)
+		return err == nil
+	})
+	if stored != name {
+		f.notify("Warning: %q is sent as %q, because its name is not UTF-8 or has control characters.", local, stored)
+	}
+	return stored
+}
+
+// checkFolders refuses folders for a code that takes none, before they are sent. An older server would take a folder
+// for one tar file.
+func checkFolders(ctx context.Context, c *userapi.Client, s *userapi.Submission) error {
+	if !slices.ContainsFunc(s.Uploads, func(u userapi.Upload) bool { return u.Folder }) {
+		return nil
+	}
+	published, err := c.Definition(ctx, s.Definition)
+	if err != nil {
+		return explainSubmitError(err, s, "")
+	}
+	d, err := decodeContent(published)
+	if err != nil {
+		return err
+	}
+	for _, u := range s.Uploads {
+		if in := d.Input(u.Input); u.Folder && in != nil && d.FolderProblem(in) != "" {
+			return fmt.Errorf("input %s: %s is a folder, and %s", u.Input, u.FileName, d.FolderProblem(in))
+		}
+	}
+	return nil
+}
