@@ -31,6 +31,9 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 	if refusal := t.copyParts(old, j.Id, epoch, results.Parts); refusal != nil {
 		return refusal
 	}
+	if made := new(Attempt); t.get(keyAttempt(from, old.ResultsEpoch), made) {
+		results.Notes = made.GetFacts().GetNotes()
+	}
 	results.Epoch = epoch
 	t.put(keyResults(j.Id), results)
 	j.ReusedFrom, j.ResultsEpoch, j.ResultWords = from, epoch, resultWords(results.Outputs)

@@ -1220,6 +1220,7 @@ type Results struct {
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Parts         int32                  `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
 	Outputs       []*command.Output      `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"` // only of reused results: the notes of the attempt that made them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1271,6 +1272,13 @@ func (x *Results) GetParts() int32 {
 func (x *Results) GetOutputs() []*command.Output {
 	if x != nil {
 		return x.Outputs
+	}
+	return nil
+}
+
+func (x *Results) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -3092,11 +3100,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSecondsJ\x04\b\n" +
 	"\x10\v\">\n" +
 	"\fManifestPart\x12.\n" +
-	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"k\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x81\x01\n" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
-	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\"\xa6\x03\n" +
+	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x12\x14\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\"\xa6\x03\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

@@ -31,6 +31,7 @@ type Job struct {
 	Inputs            []Input     `json:"inputs"`
 	Results           []Result    `json:"results"`
 	Incomplete        bool        `json:"incomplete,omitempty"` // the job failed or was stopped; some results are missing
+	Notes             []string    `json:"notes,omitempty"`      // what the site left out, renamed, cut or ended
 	Attempts          []Attempt   `json:"attempts"`
 	ReusedFrom        string      `json:"reusedFrom,omitempty"` // earlier job whose results it reuses
 	Notify            string      `json:"notify,omitempty"`     // mail or webhook: what its owner gets when it is done

@@ -90,6 +90,7 @@ type JobInfo struct {
 	Reason               string    // why the job is in its phase, for people
 	SiteUnreachableSince time.Time // set while the site does not answer
 	ResultsIncomplete    bool      // the job failed or was stopped; some results are missing
+	Notes                []string  // what the site left out, renamed, cut or ended
 }
 
 // LegalXML reports whether XML allows all characters of a parameter's value. Other values must be written with

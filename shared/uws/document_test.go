@@ -143,6 +143,9 @@ func randomJob(t *rapid.T) *uws.Job {
 		j.Info = &uws.JobInfo{Site: text.Draw(t, "site"), Epoch: rapid.Uint64().Draw(t, "epoch"),
 			Reason:               text.Draw(t, "reason"),
 			SiteUnreachableSince: maybe("unreachable"), ResultsIncomplete: rapid.Bool().Draw(t, "incomplete")}
+		for range rapid.IntRange(0, 2).Draw(t, "notes") {
+			j.Info.Notes = append(j.Info.Notes, text.Draw(t, "note"))
+		}
 	}
 	return j
 }

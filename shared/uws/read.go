@@ -74,6 +74,8 @@ type xmlInfo struct {
 	Reason     string `xml:"https://w3id.org/consort/prov# reason"`
 	Since      string `xml:"https://w3id.org/consort/prov# siteUnreachableSince"`
 	Incomplete string `xml:"https://w3id.org/consort/prov# resultsIncomplete"`
+
+	Notes []string `xml:"https://w3id.org/consort/prov# note"`
 }
 
 func (x *xmlJob) job() (*Job, error) {
@@ -129,7 +131,7 @@ func (x *xmlInfo) info() (*JobInfo, error) {
 	}
 	i := &JobInfo{
 		Definition: x.Definition, Site: x.Site, Attempt: x.Attempt, Reason: x.Reason,
-		ResultsIncomplete: x.Incomplete == "true",
+		ResultsIncomplete: x.Incomplete == "true", Notes: x.Notes,
 	}
 	var err error
 	if x.Epoch != "" {

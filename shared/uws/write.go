@@ -151,6 +151,9 @@ func appendInfo(dst []byte, i *JobInfo) []byte {
 	if i.ResultsIncomplete {
 		dst = appendInfoElement(dst, "resultsIncomplete", "true")
 	}
+	for _, note := range i.Notes {
+		dst = appendTagged(dst, "fed:", "note", note)
+	}
 	return append(dst, "</uws:jobInfo>"...)
 }
 

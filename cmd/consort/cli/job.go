@@ -131,7 +131,7 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 func (a *App) jobGetCommand() *cobra.Command {
 	return command("get ID", "Show everything about a job",
 		`Show a job: its phase and the reason for it, times (UTC), the resources that it asked for and used, parameters with
-defaults, inputs, attempts and results.`,
+defaults, inputs, attempts, results, and notes on what the site left out, renamed, cut or ended.`,
 		`  consort job get j01ke5nz
   consort job get j01ke5nz -o json`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
@@ -167,7 +167,27 @@ func (a *App) printJob(j *userapi.Job) error {
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
 			stageRows(j.Attempts)),
 		a.printSection(results, resultHeading, resultRows(j.Results)),
+		a.printNotes(j.Notes),
 	)
+}
+
+func (a *App) printNotes(notes []string) error {
+	if len(notes) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	for _, note := range notes {
+		text.WriteString("  - " + safeLine(note) + "\n")
+	}
+	_, err := fmt.Fprint(a.Out, "\nNotes of the site\n", text.String())
+	return err
+}
+
+// warnNotes prints the notes of a job on standard error.
+func (a *App) warnNotes(job string, notes []string) {
+	for _, note := range notes {
+		a.notify("Note on job %s: %s", job, safeLine(note))
+	}
 }
 
 func (a *App) printJobFacts(j *userapi.Job) error {

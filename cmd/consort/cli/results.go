@@ -51,6 +51,7 @@ func (a *App) resultsListCommand() *cobra.Command {
 				return err
 			}
 			a.warnIncomplete(job)
+			a.warnNotes(job.ID, job.Notes)
 			if a.output == jsonFormat {
 				return a.printJSON(job.Results)
 			}
@@ -121,6 +122,7 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 		if err != nil {
 			return err
 		}
+		a.warnNotes(job.ID, job.Notes)
 		wanted, err := chooseResults(job, names)
 		if err != nil {
 			lacking = errors.Join(lacking, err)

@@ -105,6 +105,17 @@ func withOptionalTimeout(ctx context.Context, limit time.Duration) (context.Cont
 
 // waitForJob waits for one job and shows its progress. limit is the time-out of ctx, for the message.
 func (a *App) waitForJob(ctx context.Context, c *userapi.Client, job userapi.Ref, limit time.Duration) error {
+	doc, err := a.waitWithProgress(ctx, c, job)
+	if err != nil {
+		return waitError(err, job.ID, limit)
+	}
+	if doc.Info != nil {
+		a.warnNotes(job.ID, doc.Info.Notes)
+	}
+	return phaseError(doc, job.ID)
+}
+
+func (a *App) waitWithProgress(ctx context.Context, c *userapi.Client, job userapi.Ref) (*uws.Job, error) {
 	options := userapi.WaitOptions{}
 	if !a.quiet {
 		p := a.newProgress(job.ID)
@@ -114,11 +125,7 @@ func (a *App) waitForJob(ctx context.Context, c *userapi.Client, job userapi.Ref
 			options.Every = 5 * time.Second // site and reason may change within a phase
 		}
 	}
-	doc, err := c.Wait(ctx, job, options)
-	if err != nil {
-		return waitError(err, job.ID, limit)
-	}
-	return phaseError(doc, job.ID)
+	return c.Wait(ctx, job, options)
 }
 
 func waitError(err error, id string, limit time.Duration) error {

@@ -319,7 +319,7 @@ func (w *world) create(rw http.ResponseWriter, r *http.Request) {
 
 func (w *world) document(rw http.ResponseWriter, r *http.Request, j *userapi.Job) {
 	doc := &uws.Job{ID: j.ID, Phase: uws.Phase(j.Phase), CreationTime: j.Created, StartTime: j.Started, EndTime: at(125),
-		Info: &uws.JobInfo{Site: "meudon", Reason: j.Reason}}
+		Info: &uws.JobInfo{Site: "meudon", Reason: j.Reason, Notes: j.Notes}}
 	if j.Error != nil {
 		doc.Error = &uws.ErrorSummary{Type: uws.Fatal, Message: j.Error.Message}
 	}

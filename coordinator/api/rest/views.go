@@ -35,7 +35,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 		Created: timeOf(j.CreatedUs), Queued: timeOf(j.QueuedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
 		Destruction: timeOf(j.DestructionUs), RunLimitSeconds: j.RunLimitSeconds,
 		Resources:  resourceView(shape.Resources(j.Spec.Resources)),
-		ReusedFrom: j.ReusedFrom, Incomplete: j.Incomplete, Notify: j.Notify,
+		ReusedFrom: j.ReusedFrom, Incomplete: j.Incomplete, Notify: j.Notify, Notes: j.Notes(),
 		Priority: j.Priority, First: j.First,
 		Sites: j.Spec.SiteChoice.GetWanted(), AvoidSites: j.Spec.SiteChoice.GetAvoided(),
 		Parameters: parameterViews(j), Inputs: inputViews(c, j), Results: []userapi.Result{},

@@ -66,6 +66,7 @@ func (h *Handlers) jobInfo(j *jobs.Job) *uws.JobInfo {
 		Reason:     h.Explain(j.Job),
 
 		ResultsIncomplete: j.Incomplete,
+		Notes:             j.Notes(),
 	}
 	if j.AttemptOpen {
 		info.SiteUnreachableSince = h.SilentSince(j.Site)

@@ -38,6 +38,7 @@ const (
 type jobResults struct {
 	Title       string
 	Incomplete  bool
+	Notes       []string
 	Files       []resultView
 	DownloadURL string // of all files
 	Size        string
@@ -83,7 +84,7 @@ type hduView struct {
 
 // renderResults returns the results as HTML. It makes them only once for each state of the job.
 func (v *jobView) renderResults(ctx context.Context, d *jobData, hasLog bool) (string, error) {
-	key := fmt.Sprint(d.ResultsEpoch, d.Phase, d.Incomplete, hasLog)
+	key := fmt.Sprint(d.ResultsEpoch, d.Phase, d.Incomplete, hasLog, d.Notes())
 	if v.resultsOf == key {
 		return v.results, nil
 	}
@@ -91,6 +92,7 @@ func (v *jobView) renderResults(ctx context.Context, d *jobData, hasLog bool) (s
 	if err != nil {
 		return "", err
 	}
+	r.Notes = d.Notes()
 	html, err := v.pages.Render("job", "results", r)
 	if err == nil {
 		v.resultsOf, v.results = key, html
