@@ -2,19 +2,30 @@ package jobs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
+	"strings"
 	"sync"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/uws"
 )
 
-// memberCacheFiles is how many files the cache has, of all collections together.
+// memberCacheFiles is how many files and folders the cache has, of all collections together.
 const memberCacheFiles = 200_000
 
-// eachMember calls fn for every file of a collection, in the order of the manifest.
+// MemberMemory is about how many bytes a member of a Listing needs.
+const MemberMemory = 300
+
+// IsFolder reports whether a member of a collection is a folder.
+func IsFolder(f *command.File) bool { return strings.HasSuffix(f.Path, "/") }
+
+// Members calls fn for every member of a collection, in the order of the manifest. Members can be folders; see IsFolder.
+func (s *Service) Members(ctx context.Context, j *Job, o *command.Output, fn func(*command.File) error) error {
+	return s.eachMember(ctx, j, o.Id, fn)
+}
+
 func (s *Service) eachMember(ctx context.Context, j *Job, result string, fn func(*command.File) error) error {
 	return s.view(ctx, func(v *state.View) error {
 		for part, err := range v.ManifestParts(j.Id, j.ResultsEpoch, 0) {
@@ -34,18 +45,59 @@ func (s *Service) eachMember(ctx context.Context, j *Job, result string, fn func
 	})
 }
 
-// Members calls fn for every file of a collection.
-func (s *Service) Members(ctx context.Context, j *Job, o *command.Output, fn func(*command.File) error) error {
-	return s.eachMember(ctx, j, o.Id, fn)
+// Listing has all members of a collection. It is shared, so it must not be changed.
+type Listing struct {
+	Files   []*command.File
+	Folders []string // those that are empty or match the output; they end in "/"
+	Root    string   // of a result that is one folder: its path, with which all other paths begin
+	byPath  map[string]*command.File
+}
+
+func (l *Listing) size() int { return len(l.Files) + len(l.Folders) }
+
+func (l *Listing) add(o *command.Output, f *command.File) {
+	if !IsFolder(f) {
+		l.Files, l.byPath[f.Path] = append(l.Files, f), f
+		return
+	}
+	l.Folders = append(l.Folders, f.Path)
+	if o.Folder && (l.Root == "" || len(f.Path) < len(l.Root)) {
+		l.Root = f.Path
+	}
+}
+
+// Listing returns the members of a collection. Clients fetch them in many requests, so the manifest is read once and
+// kept: it never changes after the commit.
+func (s *Service) Listing(ctx context.Context, j *Job, o *command.Output) (*Listing, error) {
+	key := collection{j.Id, o.Id, j.ResultsEpoch, uws.Phase(j.Phase) == uws.Archived}
+	if l := s.members.get(key); l != nil {
+		return l, nil
+	}
+
+	l := &Listing{byPath: make(map[string]*command.File, o.Files)}
+	err := s.Members(ctx, j, o, func(f *command.File) error {
+		l.add(o, f)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if l.size() > 0 { // otherwise the manifest was removed meanwhile
+		s.members.put(key, l)
+	}
+	return l, nil
 }
 
 // OpenMember opens one file of a collection by its path. The caller closes it.
 func (s *Service) OpenMember(ctx context.Context, j *Job, o *command.Output, member string) (*File, error) {
-	found, err := s.member(ctx, j, o, member)
+	l, err := s.Listing(ctx, j, o)
 	if err != nil {
 		return nil, err
 	}
-	return s.OpenListed(j, found)
+	if l.byPath[member] == nil {
+		return nil, fmt.Errorf("%w: %s has no file %.200q", command.ErrNotFound, o.Id, member)
+	}
+	return s.OpenListed(j, l.byPath[member])
 }
 
 // OpenListed opens a file of a collection that Members has listed. The caller closes it.
@@ -53,86 +105,39 @@ func (s *Service) OpenListed(j *Job, f *command.File) (*File, error) {
 	return s.openFile(j, path.Base(f.Path), f.Sha256, f.Size, f.ContentType)
 }
 
-// member finds a file by its path. Clients fetch all files of a collection one by one, so its manifest is read once
-// and kept: it never changes after the commit.
-func (s *Service) member(ctx context.Context, j *Job, o *command.Output, member string) (*command.File, error) {
-	missing := fmt.Errorf("%w: %s has no file %.200q", command.ErrNotFound, o.Id, member)
-	key := collection{j.Id, o.Id}
-	if files := s.members.get(key); files != nil {
-		if f := files[member]; f != nil {
-			return f, nil
-		}
-		return nil, missing
-	}
-	if o.Files > memberCacheFiles/4 {
-		return s.findMember(ctx, j, o, member, missing)
-	}
-	files := make(map[string]*command.File, o.Files)
-	err := s.eachMember(ctx, j, o.Id, func(f *command.File) error {
-		files[f.Path] = f
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	s.members.put(key, files)
-	if f := files[member]; f != nil {
-		return f, nil
-	}
-	return nil, missing
+type collection struct {
+	job, result string
+	epoch       uint64
+	archived    bool
 }
-
-// findMember finds a file in a collection that is too large for the cache.
-func (s *Service) findMember(
-	ctx context.Context, j *Job, o *command.Output, member string, missing error,
-) (*command.File, error) {
-	stop := errors.New("found")
-	var found *command.File
-	err := s.eachMember(ctx, j, o.Id, func(f *command.File) error {
-		if f.Path == member {
-			found = f
-			return stop
-		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, stop):
-		return found, nil
-	case err != nil:
-		return nil, err
-	}
-	return nil, missing
-}
-
-type collection struct{ job, result string }
 
 // memberCache has the files of the collections that were used last.
 type memberCache struct {
 	mu    sync.Mutex
 	order []collection // oldest first
-	files map[collection]map[string]*command.File
+	files map[collection]*Listing
 	total int
 }
 
-func (c *memberCache) get(key collection) map[string]*command.File {
+func (c *memberCache) get(key collection) *Listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.files[key]
 }
 
-func (c *memberCache) put(key collection, files map[string]*command.File) {
+func (c *memberCache) put(key collection, l *Listing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.files == nil {
-		c.files = map[collection]map[string]*command.File{}
+		c.files = map[collection]*Listing{}
 	}
 	if _, known := c.files[key]; known {
 		return
 	}
-	c.order, c.files[key], c.total = append(c.order, key), files, c.total+len(files)
-	for c.total > memberCacheFiles {
+	c.order, c.files[key], c.total = append(c.order, key), l, c.total+l.size()
+	for c.total > memberCacheFiles && len(c.order) > 1 {
 		oldest := c.order[0]
-		c.total -= len(c.files[oldest])
+		c.total -= c.files[oldest].size()
 		delete(c.files, oldest)
 		c.order = c.order[1:]
 	}

@@ -43,14 +43,22 @@ type Download struct {
 	Progress func(int64)
 }
 
+func (d Download) path() (string, error) {
+	name := path.Clean(d.Name)
+	if !fs.ValidPath(name) || name == "." {
+		return "", fmt.Errorf("%q is not a valid file name", d.Name)
+	}
+	return name, nil
+}
+
 // Download downloads a file into a folder. fetched is false if the file already exists with the right content.
 //
 // The file has a temporary name until its size and SHA-256 have been checked. An interrupted download continues where
 // it stopped, also in a new process.
 func (c *Client) Download(ctx context.Context, dir *os.Root, d Download) (fetched bool, err error) {
-	name := path.Clean(d.Name)
-	if !fs.ValidPath(name) || name == "." {
-		return false, fmt.Errorf("%q is not a valid file name", d.Name)
+	name, err := d.path()
+	if err != nil {
+		return false, err
 	}
 	if exists, err := isDownloaded(dir, name, d); exists || err != nil {
 		return false, err

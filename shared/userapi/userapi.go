@@ -119,6 +119,7 @@ type Result struct {
 	Size        int64  `json:"size"` // of a collection: sum of all files
 	SHA256      string `json:"sha256"`
 	Collection  bool   `json:"collection,omitempty"`
+	Folder      bool   `json:"folder,omitempty"` // the collection is one folder, whose name is FileName
 	Files       int64  `json:"files,omitempty"`
 }
 
@@ -135,6 +136,11 @@ type Member struct {
 type MemberList struct {
 	Members []Member `json:"members"`
 	Next    string   `json:"next,omitempty"`
+
+	// Folders are the paths of the folders that are empty or match the output, with a final "/". The first page has all.
+	Folders []string `json:"folders,omitempty"`
+	// Root is the path of a result that is one folder. All other paths begin with it.
+	Root string `json:"root,omitempty"`
 }
 
 // Attempt is one try to run a job at one site. Times are the leader's unless a comment says otherwise.

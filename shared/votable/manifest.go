@@ -4,7 +4,7 @@ import "io"
 
 // File is one member of a collection: a result that consists of many files.
 type File struct {
-	Path        string // relative, with slashes
+	Path        string // relative, with slashes; that of a folder ends in one, and it has no SHA256 and no URL
 	Size        int64  // bytes
 	SHA256      string // 64 lower-case hexadecimal digits
 	ContentType string // ASCII; "" if not known

@@ -311,8 +311,11 @@ func TestHostileNamesStayInside(t *testing.T) {
 		}
 		return err
 	})
-	want := []string{"deep/out/_[2J", "deep/out/_bashrc", "deep/out/images/_/_/x",
-		"deep/out/images/a/_ssh/_/_/authorized_keys", "deep/out/passwd", "deep/out/x", "deep/out/x-2"}
+	want := []string{"deep/out/..\\x", "deep/out/.._images/__/__/x", "deep/out/.._images/a/.ssh/__/__/authorized_keys",
+		"deep/out/.._x", "deep/out/.bashrc", "deep/out/_[2J", "deep/out/_etc_passwd"}
+	if !strings.Contains(o.err, `"../x" is saved as ".._x"`) || strings.Contains(o.err, "bashrc") {
+		t.Errorf("got the messages %q, want one for each changed name only", o.err)
+	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}

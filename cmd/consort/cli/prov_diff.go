@@ -144,6 +144,8 @@ func (a *App) compareResults(
 	switch {
 	case x.Collection != y.Collection:
 		return samedata.Result{Reason: "only one of them is a collection"}, nil
+	case x.Folder != y.Folder:
+		return samedata.Result{Reason: "only one of them is a folder"}, nil
 	case x.SHA256 != "" && x.SHA256 == y.SHA256:
 		return samedata.Result{Verdict: samedata.SameBytes}, nil
 	case x.Collection:
@@ -196,27 +198,26 @@ func (a *App) compareCollections(
 		worst.Verdict = min(worst.Verdict, got.Verdict)
 	}
 	if len(second) > 0 {
-		return samedata.Result{Reason: fmt.Sprintf("the second has %d more files", len(second))}, nil
+		return samedata.Result{Reason: fmt.Sprintf("the second has %d more files or folders", len(second))}, nil
 	}
 	return worst, nil
 }
 
-// listMembers lists the files of a collection by path.
+// listMembers lists the files and folders of a collection by path. Folders have no hash.
 func listMembers(ctx context.Context, c *userapi.Client, job, result string) (map[string]userapi.Member, error) {
-	all, cursor := map[string]userapi.Member{}, ""
-	for {
-		page, err := c.Members(ctx, job, result, cursor)
+	all := map[string]userapi.Member{}
+	for page, err := range c.MemberPages(ctx, job, result) {
 		if err != nil {
 			return nil, err
+		}
+		for _, folder := range page.Folders {
+			all[folder] = userapi.Member{Path: folder}
 		}
 		for _, m := range page.Members {
 			all[m.Path] = m
 		}
-		if page.Next == "" || page.Next == cursor || len(page.Members) == 0 {
-			return all, nil
-		}
-		cursor = page.Next
 	}
+	return all, nil
 }
 
 func (a *App) provVerifyCommand() *cobra.Command {

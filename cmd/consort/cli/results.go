@@ -1,26 +1,18 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
-
-// parallelMembers is the number of files of a collection that are fetched at the same time.
-const parallelMembers = 8
 
 var resultHeading = []string{"RESULT", "SIZE", "TYPE", "SHA-256", "FILE"}
 
@@ -28,7 +20,9 @@ func resultRows(results []userapi.Result) [][]string {
 	rows := make([][]string, len(results))
 	for i, r := range results {
 		file := r.FileName
-		if r.Collection {
+		if r.Folder {
+			file = fmt.Sprintf("%s/ (%d files)", r.FileName, r.Files)
+		} else if r.Collection {
 			file = fmt.Sprintf("%d files", r.Files)
 		}
 		rows[i] = []string{r.ID, bytesText(r.Size), r.ContentType, r.SHA256, file}
@@ -75,12 +69,13 @@ type getFlags struct {
 func (a *App) resultsGetCommand() *cobra.Command {
 	var f getFlags
 	cmd := command("get ID [RESULT...]", "Fetch results of a job",
-		`Fetch results of a job into a folder: all of them, or those that you name ("result" is the main one). A collection
-gets its own folder. The path of each file is printed on standard output.
+		`Fetch results of a job into a folder: all of them, or those that you name ("result" is the main one). A result
+that is a folder keeps its name and its tree. Another collection gets a folder with the id of the result. The path of
+each file is printed on standard output.
 
 Every file is checked against its SHA-256. After an interruption, run the same command again: it continues where it
-stopped. Existing files are only overwritten with --replace. Names that could lead out of the folder, and hidden names,
-are changed.
+stopped. Existing files are only overwritten with --replace. Files keep their names. A message names each
+one that had to be changed.
 
 With filters, the results of each job go into a folder with its id, and all arguments are names of results.`,
 		`  consort job results get j01ke5nz -d out
@@ -115,7 +110,7 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 		return err
 	}
 
-	var files []fetchedFile
+	files := []fetchedFile{}
 	var lacking error // a job without results does not stop the others
 	for _, selected := range jobs {
 		job, err := c.Job(cmd.Context(), selected.ID)
@@ -193,152 +188,6 @@ func whyNoResults(job *userapi.Job) string {
 		return fmt.Sprintf("job %s is %s and has no results yet; wait with: consort job wait %s", job.ID, job.Phase, job.ID)
 	}
 	return fmt.Sprintf("job %s ended as %s without results", job.ID, job.Phase)
-}
-
-// resultDownload is one run of "results get".
-type resultDownload struct {
-	app       *App
-	client    *userapi.Client
-	dir       string
-	root      *os.Root
-	replace   bool
-	usedNames map[string]bool // names that files and folders in dir have already
-	meter     *meter
-	files     []fetchedFile
-}
-
-// fetchedFile is an element of the JSON output of "results get".
-type fetchedFile struct {
-	Result  string `json:"result"`
-	Path    string `json:"path"`
-	Size    int64  `json:"size"`
-	SHA256  string `json:"sha256"`
-	Fetched bool   `json:"fetched"` // false: the file existed already
-}
-
-func (a *App) fetchResults(
-	ctx context.Context, c *userapi.Client, job *userapi.Job, wanted []userapi.Result, dir string, replace bool,
-) ([]fetchedFile, error) {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("create the folder: %w", err)
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, fmt.Errorf("open the folder: %w", err)
-	}
-	defer root.Close()
-
-	f := &resultDownload{
-		app: a, client: c, dir: dir, root: root, replace: replace, usedNames: map[string]bool{}, meter: a.newMeter(),
-	}
-	for _, r := range wanted {
-		f.meter.total += r.Size
-	}
-	for _, r := range wanted {
-		if r.Collection {
-			err = f.fetchCollection(ctx, job, r)
-		} else {
-			err = f.fetchSingle(ctx, r)
-		}
-		if err != nil {
-			break
-		}
-	}
-	f.meter.clear()
-
-	if errors.Is(err, context.Canceled) {
-		return nil, &advice{err, "Interrupted. To continue, run the same command again."}
-	}
-	return f.files, err
-}
-
-func (f *resultDownload) fetchSingle(ctx context.Context, r userapi.Result) error {
-	name := r.FileName
-	if name == "" {
-		name = r.ID
-	}
-	name = uniqueName(f.usedNames, userapi.SafeName(name))
-	file, err := f.fetchFile(ctx, r.ID, name, userapi.Download{URL: r.URL, SHA256: r.SHA256, Size: r.Size})
-	return errors.Join(err, f.printPaths(file))
-}
-
-// fetchCollection fetches the files of a collection into a folder with its name.
-func (f *resultDownload) fetchCollection(ctx context.Context, job *userapi.Job, r userapi.Result) error {
-	folder := uniqueName(f.usedNames, userapi.SafeName(r.ID))
-	names, cursor := map[string]bool{}, ""
-	for {
-		page, err := f.client.Members(ctx, job.ID, r.ID, cursor)
-		if err != nil {
-			return err
-		}
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(parallelMembers)
-		fetched := make([]*fetchedFile, len(page.Members))
-		for i, m := range page.Members {
-			name := path.Join(folder, uniqueName(names, userapi.SafePath(m.Path)))
-			g.Go(func() (err error) {
-				fetched[i], err = f.fetchFile(ctx, r.ID, name, userapi.Download{URL: m.URL, SHA256: m.SHA256, Size: m.Size})
-				return err
-			})
-		}
-		err = g.Wait()
-		if err = errors.Join(err, f.printPaths(fetched...)); err != nil {
-			return err
-		}
-		if page.Next == "" || page.Next == cursor || len(page.Members) == 0 {
-			return nil
-		}
-		cursor = page.Next
-	}
-}
-
-// fetchFile fetches one file. It may run several times in parallel.
-func (f *resultDownload) fetchFile(ctx context.Context, result, name string, d userapi.Download) (*fetchedFile, error) {
-	d.Name, d.Replace = name, f.replace
-	before := int64(0)
-	d.Progress = func(n int64) {
-		f.meter.add(n - before)
-		before = n
-	}
-	fetched, err := f.client.Download(ctx, f.root, d)
-	if err != nil {
-		return nil, err
-	}
-	f.meter.add(d.Size - before)
-	return &fetchedFile{
-		Result: result, Path: filepath.Join(f.dir, filepath.FromSlash(name)),
-		Size: d.Size, SHA256: d.SHA256, Fetched: fetched,
-	}, nil
-}
-
-// printPaths prints the paths of fetched files, or keeps them for the JSON output.
-func (f *resultDownload) printPaths(files ...*fetchedFile) error {
-	f.meter.clear()
-	for _, file := range files {
-		if file == nil {
-			continue // it was not fetched, and the caller returns the error
-		}
-		f.files = append(f.files, *file)
-		if f.app.output == jsonFormat {
-			continue
-		}
-		if _, err := fmt.Fprintln(f.app.Out, file.Path); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// uniqueName returns name, with a number added if it is in taken, and adds it there. Different names can become equal
-// when unsafe characters are replaced, or on a disk that ignores case.
-func uniqueName(taken map[string]bool, name string) string {
-	extension := path.Ext(name)
-	stem := strings.TrimSuffix(name, extension)
-	for n := 2; taken[strings.ToLower(name)]; n++ {
-		name = stem + "-" + strconv.Itoa(n) + extension
-	}
-	taken[strings.ToLower(name)] = true
-	return name
 }
 
 // meter shows the progress of a transfer. On a terminal it rewrites one line; elsewhere it prints a line every ten

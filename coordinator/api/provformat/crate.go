@@ -85,7 +85,7 @@ func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
 		defer held.Release()
 		// After an error the client sees that the crate is incomplete: the directory at the end of the zip file is
 		// missing.
-		if err := rocrate.Write(&flushingWriter{w: w, flush: flush, memory: held}, *crate.Crate); err == nil {
+		if err := rocrate.Write(held.Writer(w, flush), *crate.Crate); err == nil {
 			_ = flush()
 		}
 	})
@@ -147,25 +147,4 @@ func (s Crates) fileOpener(
 		}
 		return s.Jobs.OpenResult(job, output)
 	}
-}
-
-// flushingWriter flushes regularly, because a client that receives no data for a long time is disconnected.
-type flushingWriter struct {
-	w       *bufio.Writer
-	flush   func() error
-	memory  *response.Reservation
-	pending int
-}
-
-// flushEvery is the number of bytes between two flushes.
-const flushEvery = 128 << 10
-
-func (f *flushingWriter) Write(p []byte) (int, error) {
-	n, err := f.w.Write(p)
-	if f.pending += n; err == nil && f.pending > flushEvery {
-		err = f.flush()
-		f.memory.CountSent(f.pending)
-		f.pending = 0
-	}
-	return n, err
 }

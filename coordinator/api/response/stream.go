@@ -3,6 +3,7 @@ package response
 import (
 	"bufio"
 	"errors"
+	"io"
 	"net/http"
 
 	"github.com/gofiber/fiber/v2"
@@ -31,4 +32,27 @@ func Stream(c *fiber.Ctx, contentType string, write func(w *bufio.Writer, flush 
 		})
 	})
 	return nil
+}
+
+// Writer returns a writer for the function of Stream that sends the answer while it is written, and counts what the
+// client has read. A client that gets nothing for a long time is disconnected.
+func (h *Reservation) Writer(w io.Writer, flush func() error) io.Writer {
+	return &flushingWriter{w: w, flush: flush, memory: h}
+}
+
+type flushingWriter struct {
+	w       io.Writer
+	flush   func() error
+	memory  *Reservation
+	pending int
+}
+
+func (f *flushingWriter) Write(p []byte) (int, error) {
+	n, err := f.w.Write(p)
+	if f.pending += n; err == nil && f.pending >= 128<<10 {
+		err = f.flush()
+		f.memory.CountSent(f.pending)
+		f.pending = 0
+	}
+	return n, err
 }

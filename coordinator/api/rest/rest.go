@@ -35,7 +35,6 @@ const (
 	maxBody      = 1 << 20
 	defaultLimit = 50
 	maxLimit     = 500
-	maxMembers   = 1000
 )
 
 // Config has the services that the handlers use.
@@ -72,6 +71,7 @@ func (h *Handlers) AddRoutes(root fiber.Router) {
 	r.Put("/jobs/:id/notify", h.setNotify)
 	r.Get("/jobs/:id/logs/:stream", h.getLog)
 	r.Get("/jobs/:id/results/:result/members", h.listMembers)
+	r.Get("/jobs/:id/results/:result/tar", h.getMembersTar)
 	r.Get("/jobs/:id/provenance", h.getProvenance)
 	h.addQueueRoutes(r)
 	h.addWhyRoutes(r)
@@ -214,44 +214,6 @@ func (h *Handlers) getLog(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderContentType, "text/plain; charset=utf-8")
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	return c.Send(w.Data)
-}
-
-func (h *Handlers) listMembers(c *fiber.Ctx) error {
-	j, err := h.readJob(c)
-	if err != nil {
-		return httperror.HideForbidden(err)
-	}
-	result, err := request.Param(c, "result")
-	if err != nil {
-		return err
-	}
-	out := j.Output(result)
-	if out == nil || !out.Collection {
-		return httperror.NotFound("the job has no collection with this name")
-	}
-	after, err := queryNumber(c, "cursor", math.MaxInt32)
-	if err != nil {
-		return err
-	}
-
-	skip := int(after)
-	list := userapi.MemberList{Members: []userapi.Member{}}
-	n := 0
-	err = h.Jobs.Members(request.Context(c), j, out, func(f *command.File) error {
-		n++
-		switch {
-		case n <= skip:
-		case len(list.Members) < maxMembers:
-			list.Members = append(list.Members, memberView(c, j, out, f))
-		default:
-			list.Next = strconv.Itoa(skip + maxMembers)
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	return c.JSON(list)
 }
 
 func (h *Handlers) listSites(c *fiber.Ctx) error {

@@ -11,6 +11,7 @@ var queryParameters = map[string][]string{
 	"GET /jobs":                             request.JobQueryNames,
 	"GET /jobs/:id/logs/:stream":            {"offset", "wait"},
 	"GET /jobs/:id/results/:result/members": {"cursor"},
+	"GET /jobs/:id/results/:result/tar":     {"offset", "limit"},
 	"GET /jobs/:id/provenance":              {"format", "model", "gd", "attributes", "data"},
 
 	"POST /definitions": {"draft"},

@@ -118,14 +118,7 @@ func resultView(c *fiber.Ctx, j *jobs.Job, o *command.Output) userapi.Result {
 	return userapi.Result{
 		ID: o.Id, URL: jobURL(c, j.Job) + request.EscapePath("results", o.Id), FileName: o.FileName,
 		ContentType: o.ContentType,
-		Size:        o.Size, SHA256: o.Sha256, Collection: o.Collection, Files: o.Files,
-	}
-}
-
-func memberView(c *fiber.Ctx, j *jobs.Job, o *command.Output, f *command.File) userapi.Member {
-	return userapi.Member{
-		Path: f.Path, URL: jobURL(c, j.Job) + request.EscapePath("results", o.Id, f.Path), SHA256: f.Sha256,
-		Size: f.Size, ContentType: f.ContentType,
+		Size:        o.Size, SHA256: o.Sha256, Collection: o.Collection, Folder: o.Folder, Files: o.Files,
 	}
 }
 

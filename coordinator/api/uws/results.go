@@ -128,6 +128,9 @@ func (h *Handlers) readOutput(c *fiber.Ctx, id string) (*jobs.Job, target, *comm
 	return j, t, o, nil
 }
 
+// folderType is the media type of a folder in the list of a collection. Its row has no hash and no URL.
+const folderType = "inode/directory"
+
 // manifestTime limits how long a manifest is sent, because a read transaction is open meanwhile.
 const manifestTime = 5 * time.Minute
 
@@ -159,6 +162,9 @@ func (h *Handlers) writeManifest(
 			if err := errors.Join(ctx.Err(), flush()); err != nil {
 				return err
 			}
+		}
+		if jobs.IsFolder(f) {
+			return m.Add(votable.File{Path: f.Path, ContentType: folderType})
 		}
 		return m.Add(votable.File{
 			Path: f.Path, Size: f.Size, SHA256: f.Sha256, ContentType: f.ContentType,

@@ -268,7 +268,7 @@ func (f *codeForm) findResults() map[string][]choice {
 		}
 		for _, in := range f.code.Inputs {
 			for _, out := range j.Results.Outputs {
-				if takesResults(in) && canUse(&in, out) {
+				if takesResults(in) && canUse(f.code.Format, &in, out) {
 					reference := definition.ResultScheme + j.Id + "/" + out.Id
 					title := resultLabel(out) + " of " + page.JobTitle(head)
 					found[in.Name] = append(found[in.Name], choice{Value: reference, Title: title})
@@ -280,6 +280,9 @@ func (f *codeForm) findResults() map[string][]choice {
 }
 
 func resultLabel(out *command.Output) string {
+	if out.Folder {
+		return fileLabel(out.FileName+"/", out.Size)
+	}
 	if out.Collection {
 		return out.Id
 	}
@@ -287,14 +290,17 @@ func resultLabel(out *command.Output) string {
 }
 
 // canUse reports whether an input can use a result: its content type, without parameters such as charset, and its number
-// of files.
-func canUse(in *definition.Input, out *command.Output) bool {
+// of files. From format 2, every input takes a collection. The type of a folder is not known, so it always fits.
+func canUse(format int, in *definition.Input, out *command.Output) bool {
 	kind := func(t string) string {
 		t, _, _ = strings.Cut(t, ";")
 		return strings.ToLower(strings.TrimSpace(t))
 	}
+	if out.Folder {
+		return format >= 2
+	}
 	hasType := slices.ContainsFunc(in.ContentType, func(t string) bool { return kind(t) == kind(out.ContentType) })
-	return (hasType || len(in.ContentType) == 0) && (!out.Collection || in.Multiplicity.Many())
+	return (hasType || len(in.ContentType) == 0) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
 }
 
 // inputField is an input as the form shows it.

@@ -61,7 +61,7 @@ type resultView struct {
 	MessageType, LinkURL string
 }
 
-// memberView is a file of a collection.
+// memberView is a file of a collection, or a folder, which has no URL.
 type memberView struct{ Path, URL, Size string }
 
 // filePreview is a preview with the addresses of its images.
@@ -146,7 +146,7 @@ func (v *jobView) resultView(
 	}
 	show := "?" + url.Values{"show": {o.Id}}.Encode() + "#" + r.Element
 	if o.Collection {
-		r.URL = ""
+		r.URL = v.path("jobs", d.Id, "results.zip") + "?" + url.Values{"result": {o.Id}}.Encode()
 		v.addMembers(ctx, d, o, r, show)
 		return r
 	}
@@ -178,26 +178,56 @@ func (v *jobView) resultView(
 
 func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output, r *resultView, show string) {
 	r.FileName = page.Number(o.Files) + " files"
+	if o.Folder {
+		r.FileName = "folder " + o.FileName + ", " + r.FileName
+	}
 	n := fewMembers
 	if o.Id == v.options.Show {
 		n = manyMembers
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
-	members, err := firstMembers(ctx, v.Jobs, d.Job, o, 0, n)
+	members, err := firstMembers(ctx, v.Jobs, d.Job, o, n)
 	if err != nil {
 		r.Preview, r.ShowURL, r.ShowText = v.previewError(ctx, err), show, "Show"
 		return
 	}
+	r.MoreMembers = o.Files
 	for _, m := range members {
+		if jobs.IsFolder(m) {
+			r.Members = append(r.Members, memberView{Path: m.Path, Size: "folder"})
+			continue
+		}
+		r.MoreMembers--
 		r.Members = append(r.Members, memberView{
 			Path: m.Path, Size: page.Bytes(m.Size),
 			URL: v.path("rest", d.Job.Job.Definition, d.Id, "results", o.Id, m.Path),
 		})
 	}
-	if r.MoreMembers = o.Files - int64(len(members)); r.MoreMembers > 0 && n == fewMembers {
+	if r.MoreMembers > 0 && n == fewMembers {
 		r.ShowURL, r.ShowText = show, fmt.Sprintf("Show %s", page.Number(min(o.Files, manyMembers)))
 	}
+}
+
+// errEnough stops the reading of a collection.
+var errEnough = errors.New("enough files")
+
+// firstMembers returns at most n members of a collection, without reading its whole list.
+func firstMembers(
+	ctx context.Context, service *jobs.Service, j *jobs.Job, o *command.Output, n int,
+) ([]*command.File, error) {
+	var members []*command.File
+	err := service.Members(ctx, j, o, func(f *command.File) error {
+		if len(members) == n {
+			return errEnough
+		}
+		members = append(members, f)
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return nil, err
+	}
+	return members, nil
 }
 
 // preview makes the preview of a file that was opened, and closes it. It returns nil if there is no time left for it.

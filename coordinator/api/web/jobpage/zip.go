@@ -5,7 +5,6 @@ import (
 	"bufio"
 	"compress/flate"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -23,7 +22,7 @@ import (
 	"consort/shared/uws"
 )
 
-// getResultsZip answers with all results of a job as one ZIP file.
+// getResultsZip answers with all results of a job as one ZIP file, or with the one that the query names.
 func (h *Handlers) getResultsZip(c *fiber.Ctx) error {
 	j, err := h.readJob(c)
 	if err != nil {
@@ -34,12 +33,20 @@ func (h *Handlers) getResultsZip(c *fiber.Ctx) error {
 	}
 
 	folder := j.Job.Definition + "-" + j.Id
+	outputs := j.Results.Outputs
+	if id := c.Query("result"); id != "" {
+		o := j.Output(id)
+		if o == nil {
+			return httperror.NotFound("the job has no such result")
+		}
+		outputs, folder = []*command.Output{o}, folder+"-"+o.Id
+	}
 	if j.Incomplete {
 		folder += "-incomplete"
 	}
 	c.Set(fiber.HeaderContentDisposition, fmt.Sprintf(`attachment; filename="%s.zip"`, folder))
 	ctx, conn := request.Context(c), c.Context().Conn()
-	memory, err := response.ReserveZipMemory(c, zipMemory(j))
+	memory, err := response.ReserveZipMemory(c, zipMemory(outputs))
 	if err != nil {
 		return err
 	}
@@ -49,7 +56,7 @@ func (h *Handlers) getResultsZip(c *fiber.Ctx) error {
 	return response.Stream(c, "application/zip", func(w *bufio.Writer, flush func() error) {
 		defer memory.Release()
 		archive := resultArchive{ctx: ctx, jobs: h.Jobs, job: j, folder: folder, names: map[string]bool{}}
-		if err := archive.write(&flushingWriter{w: w, flush: flush, memory: memory}); err != nil {
+		if err := archive.write(memory.Writer(w, flush), outputs); err != nil {
 			// The status has been sent. Without the end of the answer, the browser reports a failed download.
 			request.CloseNow(conn)
 			return
@@ -58,12 +65,12 @@ func (h *Handlers) getResultsZip(c *fiber.Ctx) error {
 	})
 }
 
-// zipMemory estimates how many bytes the making of a ZIP file needs: for the compressor, the part of a list that was read,
-// and the directory at the end of the file.
-func zipMemory(j *jobs.Job) int64 {
-	const compressor, member = 1 << 20, 300
+// zipMemory estimates how many bytes the making of a ZIP file needs: for the compressor, the lists of collections, and
+// the directory at the end of the file.
+func zipMemory(outputs []*command.Output) int64 {
+	const compressor, member = 1 << 20, 300 + jobs.MemberMemory
 	size := int64(compressor)
-	for _, o := range j.Results.Outputs {
+	for _, o := range outputs {
 		size += member * max(1, o.Files)
 	}
 	return size
@@ -82,12 +89,12 @@ type resultArchive struct {
 	zip    *zip.Writer
 }
 
-func (a *resultArchive) write(w io.Writer) error {
+func (a *resultArchive) write(w io.Writer, outputs []*command.Output) error {
 	a.zip = zip.NewWriter(w)
 	a.zip.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
 		return flate.NewWriter(w, flate.BestSpeed)
 	})
-	for _, o := range a.job.Results.Outputs {
+	for _, o := range outputs {
 		if err := a.addResult(o); err != nil {
 			return fmt.Errorf("result %s: %w", o.Id, err)
 		}
@@ -96,61 +103,63 @@ func (a *resultArchive) write(w io.Writer) error {
 }
 
 func (a *resultArchive) addResult(o *command.Output) error {
+	name := a.nameOf(o)
 	if !o.Collection {
-		name := request.CleanFileName(o.FileName)
-		if name == "" || a.names[strings.ToLower(name)] {
-			name = o.Id + "-" + name
-		}
-		a.names[strings.ToLower(name)] = true
 		f, err := a.jobs.OpenResult(a.job, o)
 		return a.addFile(name, f, err)
 	}
-	for offset := 0; ; {
-		members, err := a.nextMembers(o, offset)
-		if err != nil || len(members) == 0 {
+	members, err := a.jobs.Listing(a.ctx, a.job, o)
+	if err != nil {
+		return err
+	}
+	return a.addMembers(name, members)
+}
+
+// nameOf returns the name of a result in the ZIP file. A collection has its id, unless it is one folder.
+func (a *resultArchive) nameOf(o *command.Output) string {
+	name := request.CleanFileName(strings.ReplaceAll(o.FileName, `\`, escapedBackslash))
+	if o.Collection && !o.Folder {
+		name = o.Id
+	}
+	for name == "" || a.names[strings.ToLower(name)] {
+		name = o.Id + "-" + name
+	}
+	a.names[strings.ToLower(name)] = true
+	return name
+}
+
+func (a *resultArchive) addMembers(folder string, members *jobs.Listing) error {
+	nameOf := func(path string) (string, error) {
+		if !fs.ValidPath(strings.TrimSuffix(path, "/")) {
+			return "", fmt.Errorf("a ZIP file cannot contain the path %q", path)
+		}
+		return folder + "/" + strings.ReplaceAll(strings.TrimPrefix(path, members.Root), `\`, escapedBackslash), nil
+	}
+
+	for _, path := range members.Folders {
+		name, err := nameOf(path)
+		if err != nil {
 			return err
 		}
-		for _, m := range members {
-			if !fs.ValidPath(m.Path) {
-				return fmt.Errorf("a ZIP file cannot contain the path %q", m.Path)
-			}
-			f, err := a.jobs.OpenListed(a.job, m)
-			if err := a.addFile(o.Id+"/"+strings.ReplaceAll(m.Path, `\`, escapedBackslash), f, err); err != nil {
-				return err
-			}
+		if _, err := a.zip.CreateHeader(a.header(name)); err != nil {
+			return err
 		}
-		offset += len(members)
 	}
+	for _, m := range members.Files {
+		name, err := nameOf(m.Path)
+		if err != nil {
+			return err
+		}
+		f, err := a.jobs.OpenListed(a.job, m)
+		if err := a.addFile(name, f, err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// nextMembers returns a part of the list of a collection. Reading it in parts keeps the read transactions short, even if
-// the client reads slowly.
-func (a *resultArchive) nextMembers(o *command.Output, offset int) ([]*command.File, error) {
-	return firstMembers(a.ctx, a.jobs, a.job, o, offset, 10_000)
-}
-
-// errEnough stops the reading of a collection.
-var errEnough = errors.New("enough files")
-
-// firstMembers returns at most n files of a collection, after the first ones.
-func firstMembers(
-	ctx context.Context, service *jobs.Service, j *jobs.Job, o *command.Output, skip, n int,
-) ([]*command.File, error) {
-	var members []*command.File
-	err := service.Members(ctx, j, o, func(f *command.File) error {
-		if skip--; skip >= 0 {
-			return nil
-		}
-		if len(members) == n {
-			return errEnough
-		}
-		members = append(members, f)
-		return nil
-	})
-	if err != nil && !errors.Is(err, errEnough) {
-		return nil, err
-	}
-	return members, nil
+func (a *resultArchive) header(name string) *zip.FileHeader {
+	return &zip.FileHeader{Name: a.folder + "/" + name, Method: zip.Store, Modified: time.UnixMicro(a.job.EndedUs).UTC()}
 }
 
 // addFile adds a file that was opened, and closes it.
@@ -159,9 +168,7 @@ func (a *resultArchive) addFile(name string, f *jobs.File, err error) error {
 		return err
 	}
 	defer f.Close()
-	header := &zip.FileHeader{
-		Name: a.folder + "/" + name, Method: zip.Store, Modified: time.UnixMicro(a.job.EndedUs).UTC(),
-	}
+	header := a.header(name)
 	if isCompressible(f.ContentType) {
 		header.Method = zip.Deflate
 	}
@@ -180,22 +187,4 @@ func (a *resultArchive) addFile(name string, f *jobs.File, err error) error {
 func isCompressible(contentType string) bool {
 	kind, _, _ := mime.ParseMediaType(contentType)
 	return strings.HasPrefix(kind, "text/") || strings.HasSuffix(kind, "xml") || strings.HasSuffix(kind, "json")
-}
-
-// flushingWriter sends the answer while it is written. A client that gets nothing for a long time is disconnected.
-type flushingWriter struct {
-	w       io.Writer
-	flush   func() error
-	memory  *response.Reservation
-	pending int
-}
-
-func (f *flushingWriter) Write(p []byte) (int, error) {
-	n, err := f.w.Write(p)
-	if f.pending += n; err == nil && f.pending >= 128<<10 {
-		err = f.flush()
-		f.memory.CountSent(f.pending)
-		f.pending = 0
-	}
-	return n, err
 }

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+)
+
+// maxLocalName is the length of a name that file systems allow, in bytes.
+const maxLocalName = 255
+
+// localNames chooses the paths of downloaded files. A name changes only if the disk cannot have it, or if it is taken.
+// Equal calls in the same order give equal paths, so an interrupted download finds its files again.
+type localNames struct {
+	report      func(message string) // is told about each changed name
+	ignoresCase func() bool
+	taken       map[string]bool      // paths
+	takenLower  map[string]bool      // paths in lower case
+	folders     map[[2]string]string // local paths, by the local path of the parent and the name at the server
+}
+
+func newLocalNames(dir *os.Root, report func(string)) *localNames {
+	return &localNames{
+		report: report, ignoresCase: sync.OnceValue(func() bool { return ignoresCase(dir) }),
+		taken: map[string]bool{}, takenLower: map[string]bool{}, folders: map[[2]string]string{},
+	}
+}
+
+// file returns the local path of a new file that has a relative path below the local folder parent.
+func (n *localNames) file(parent, relative string) string {
+	dir, name := path.Split(relative)
+	return n.add(n.folder(parent, dir), name)
+}
+
+// folder is file for a folder, which can be asked for again.
+func (n *localNames) folder(parent, relative string) string {
+	for name := range strings.FieldsFuncSeq(relative, func(r rune) bool { return r == '/' }) {
+		key := [2]string{parent, name}
+		if n.folders[key] == "" {
+			n.folders[key] = n.add(parent, name)
+		}
+		parent = n.folders[key]
+	}
+	return parent
+}
+
+// add returns the local path of a new file or folder directly in parent.
+func (n *localNames) add(parent, name string) string {
+	allowed, why := allowedName(name), "that name is not possible here"
+	local := path.Join(parent, withSuffix(allowed, ""))
+	for number := 2; n.taken[local] || n.takenLower[strings.ToLower(local)] && n.ignoresCase(); number++ {
+		local, why = path.Join(parent, withSuffix(allowed, "-"+strconv.Itoa(number))), "that name is taken"
+	}
+	n.taken[local], n.takenLower[strings.ToLower(local)] = true, true
+
+	if path.Base(local) != name {
+		n.report(fmt.Sprintf("%.300q is saved as %q: %s", name, local, why))
+	}
+	return local
+}
+
+// allowedName replaces what would lead to another folder, and control characters, which would break the list of paths.
+func allowedName(name string) string {
+	if name == "" || name == "." || name == ".." {
+		return strings.Repeat("_", max(1, len(name)))
+	}
+	return strings.Map(func(r rune) rune {
+		if r == '/' || unicode.IsControl(r) {
+			return '_'
+		}
+		return r
+	}, name)
+}
+
+// withSuffix puts a suffix before the ending of a name, and shortens the name if it is too long.
+func withSuffix(name, suffix string) string {
+	ending := path.Ext(name)
+	if ending == name || len(ending) > maxLocalName/2 {
+		ending = ""
+	}
+	stem := strings.TrimSuffix(name, ending)
+	for len(stem)+len(suffix)+len(ending) > maxLocalName {
+		_, size := utf8.DecodeLastRuneInString(stem)
+		stem = stem[:len(stem)-size]
+	}
+	return stem + suffix + ending
+}
+
+// ignoresCase reports whether names that differ only in case are the same file in a folder, as on many network disks.
+func ignoresCase(dir *os.Root) bool {
+	name := ".consort-" + rand.Text()
+	if err := dir.WriteFile(name, nil, 0o600); err != nil {
+		return false // no download can be written either
+	}
+	defer dir.Remove(name)
+	_, err := dir.Lstat(strings.ToLower(name))
+	return err == nil
+}
