@@ -43,6 +43,7 @@ var sections = []section{
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
+	{"results", "a job with 50,000 output files, and their download, compared with their zip file", measureResults},
 	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
 	{"copies", "upload of outputs with three nodes, compared with one", measureCopies},
 	{"prov", "lineage queries with two million files", measureProvenance},
