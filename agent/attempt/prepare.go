@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"time"
 
@@ -222,7 +223,11 @@ func (a *Attempt) placeDefinitionFiles(bundle *definition.Bundle) error {
 		if f.Path == definition.MainFile {
 			continue
 		}
-		if err := a.dir.writeNew(filepath.Join(a.dir.work(), f.Path), f.Data, 0o400); err != nil {
+		mode := fs.FileMode(0o400)
+		if definition.IsProgram(f.Data) {
+			mode = 0o500
+		}
+		if err := a.dir.writeNew(filepath.Join(a.dir.work(), f.Path), f.Data, mode); err != nil {
 			return preparationFailure(err)
 		}
 	}

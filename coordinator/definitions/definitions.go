@@ -302,7 +302,11 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 	if err != nil {
 		return nil, err
 	}
-	d, err := definition.Parse(record.Name+"/"+definition.MainFile, source)
+	var paths []string
+	for _, f := range record.Files {
+		paths = append(paths, f.Path)
+	}
+	d, err := definition.Parse(record.Name+"/"+definition.MainFile, source, paths...)
 	if err != nil {
 		return nil, fmt.Errorf("parse published definition: %w", err)
 	}

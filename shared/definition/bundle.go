@@ -27,6 +27,8 @@ type Bundle struct {
 	Definition *Definition
 	Files      []File // sorted by path, including MainFile
 	Digest     string // SHA-256 in lower-case hexadecimal, see Digest
+	// Warnings tell the author what is left out, or may not work as meant. Definition.Warnings has those about sites.
+	Warnings []string
 }
 
 // File is one file of a bundle.
@@ -56,10 +58,10 @@ func (b *Bundle) Contents() map[string][]byte {
 	return contents
 }
 
-// ListedFiles returns the files that a definition.toml lists, also if it has other problems. ok is false if the text
-// cannot be decoded.
-func ListedFiles(text []byte) (paths []string, ok bool) {
-	d, _, err := parse(MainFile, text)
+// ListedFiles returns the files that the MainFile in contents lists, also if it has other problems. Folders and patterns
+// choose from contents. ok is false if the text cannot be decoded.
+func ListedFiles(contents map[string][]byte) (paths []string, ok bool) {
+	d, _, err := parse(MainFile, contents[MainFile], pathList(sortedKeys(contents)))
 	if err != nil {
 		return nil, false
 	}
@@ -86,7 +88,11 @@ func Load(fsys fs.FS, dir string) (*Bundle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read definition: %w", err)
 	}
-	d, l, err := parse(main, text)
+	folder, err := fs.Sub(fsys, dir)
+	if err != nil {
+		return nil, fmt.Errorf("read definition: %w", err)
+	}
+	d, l, err := parse(main, text, fileFolder{folder})
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +105,11 @@ func Load(fsys fs.FS, dir string) (*Bundle, error) {
 		}
 		data, err := readFile(fsys, dir, name, MaxFileSize)
 		if errors.Is(err, fs.ErrNotExist) {
-			l.add(fmt.Sprintf("files[%d]", i), "%q does not exist in the definition's folder", name)
+			l.add(l.fileKey(i), "%q does not exist in the definition's folder", name)
 			continue
 		}
 		if err != nil {
-			l.add(fmt.Sprintf("files[%d]", i), "%v", err)
+			l.add(l.fileKey(i), "%v", err)
 			continue
 		}
 		if total += len(data); total > MaxTotalSize {
@@ -117,12 +123,19 @@ func Load(fsys fs.FS, dir string) (*Bundle, error) {
 
 // FromFiles does the same as Load with files in memory. contents must have MainFile and exactly the files that it
 // lists.
-func FromFiles(contents map[string][]byte) (*Bundle, error) {
+func FromFiles(contents map[string][]byte) (*Bundle, error) { return fromFiles(contents, false) }
+
+// FromFolder is FromFiles for all files of a folder: those that the definition does not list are not part of it.
+func FromFolder(contents map[string][]byte) (*Bundle, error) {
+	return fromFiles(maps.Clone(contents), true)
+}
+
+func fromFiles(contents map[string][]byte, deleteOthers bool) (*Bundle, error) {
 	text, ok := contents[MainFile]
 	if !ok {
 		return nil, config.Errors{{File: MainFile, Problem: "is missing"}}
 	}
-	d, l, err := parse(MainFile, text)
+	d, l, err := parse(MainFile, text, pathList(sortedKeys(contents)))
 	if err != nil {
 		return nil, err
 	}
@@ -131,10 +144,10 @@ func FromFiles(contents map[string][]byte) (*Bundle, error) {
 	for i, name := range d.Files {
 		data, ok := contents[name]
 		if !ok {
-			l.add(fmt.Sprintf("files[%d]", i), "%q is missing", clip(name))
+			l.add(l.fileKey(i), "%q is missing", clip(name))
 		}
 		if len(data) > MaxFileSize {
-			l.add(fmt.Sprintf("files[%d]", i), "is larger than %s", config.Size(MaxFileSize))
+			l.add(l.fileKey(i), "is larger than %s", config.Size(MaxFileSize))
 		}
 		total += len(data)
 	}
@@ -144,7 +157,11 @@ func FromFiles(contents map[string][]byte) (*Bundle, error) {
 	}
 
 	for _, name := range sortedKeys(contents) {
-		if name != MainFile && !slices.Contains(d.Files, name) {
+		switch {
+		case name == MainFile || slices.Contains(d.Files, name):
+		case deleteOthers:
+			delete(contents, name)
+		default:
 			l.add("files", "does not list %q, which was sent with the definition", clip(name))
 		}
 	}
@@ -164,11 +181,12 @@ func (l *lint) newBundle(d *Definition, contents map[string][]byte) (*Bundle, er
 			l.add("run.script", `%s must begin with "#!" and an absolute path, such as "#!/bin/sh"`, d.Run.Script)
 		}
 	}
+	l.checkLineEnds(d, contents)
 	if err := l.errs.Err(); err != nil {
 		return nil, err
 	}
 
-	b := &Bundle{Definition: d}
+	b := &Bundle{Definition: d, Warnings: slices.Concat(l.warnings, leftOutWarnings(d, l.leftOut), d.formatWarnings())}
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
 		data := contents[name]
 		sum := sha256.Sum256(data)

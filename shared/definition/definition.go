@@ -52,7 +52,7 @@ type Definition struct {
 	Cite        []string      `toml:"cite" json:"cite,omitempty"` // "bibcode:…", "doi:…", "ascl:…"
 	Licence     Licence       `toml:"licence" json:"licence,omitzero"`
 	People      []Person      `toml:"people" json:"people,omitempty"`
-	Files       []string      `toml:"files" json:"files,omitempty"`
+	Files       []string      `toml:"files" json:"files,omitempty"` // folders and patterns are expanded
 	Config      []ConfigFile  `toml:"config" json:"config,omitempty"`
 	Software    []Software    `toml:"software" json:"software,omitempty"`
 	Limits      Limits        `toml:"-" json:"resources"`
@@ -63,6 +63,9 @@ type Definition struct {
 	Inputs      []Input       `toml:"-" json:"inputs"`
 	Run         Run           `toml:"-" json:"run"`
 	Outputs     []Output      `toml:"output" json:"outputs"`
+
+	// FilePatterns are the entries of "files" that are folders or patterns.
+	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
 }
 
 // Licence has SPDX expressions for the code and for its results.

@@ -19,7 +19,7 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
-	if d.Format >= 2 ||
+	if d.Format >= 2 || len(d.FilePatterns) > 0 ||
 		slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.Writable }) ||
 		slices.ContainsFunc(d.Outputs, func(o Output) bool { return strings.Contains(o.File, "**") }) {
 		return LevelFolders

@@ -61,8 +61,10 @@ type runTOML struct {
 
 // Parse reads and validates the TOML text of a definition. The error is a config.Errors with all problems; file is the
 // name of the text in them. Load also checks the files that the definition lists.
-func Parse(file string, text []byte) (*Definition, error) {
-	d, l, err := parse(file, text)
+//
+// paths are the files of the definition, from which the folders and patterns in "files" choose.
+func Parse(file string, text []byte, paths ...string) (*Definition, error) {
+	d, l, err := parse(file, text, pathList(slices.Sorted(slices.Values(paths))))
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +75,7 @@ func Parse(file string, text []byte) (*Definition, error) {
 }
 
 // parse returns the definition with its problems so far. It returns an error only if the text cannot be decoded.
-func parse(file string, text []byte) (*Definition, *lint, error) {
+func parse(file string, text []byte, files fileSource) (*Definition, *lint, error) {
 	l := &lint{file: file}
 	var doc document
 	if err := config.Decode(file, text, &doc); err != nil {
@@ -91,6 +93,7 @@ func parse(file string, text []byte) (*Definition, *lint, error) {
 	if max(len(d.Files), len(d.Parameters), len(d.Inputs), len(d.Outputs), len(d.Config)) > 2*maxList {
 		return nil, nil, config.Errors{{File: file, Problem: fmt.Sprintf("a list has more than %d entries", maxList)}}
 	}
+	l.expandFiles(d, files)
 	l.checkDefinition(d)
 	return d, l, nil
 }
@@ -101,6 +104,10 @@ type lint struct {
 	where *config.Positions
 	errs  config.Errors
 	effort
+
+	fileEntries []int // for each of Definition.Files, the index of its entry in "files"
+	leftOut     []leftOutFile
+	warnings    []string // about the content of files
 }
 
 // add records a problem of the key at path, such as "parameter[2].unit".

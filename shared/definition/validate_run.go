@@ -56,7 +56,7 @@ func isPattern(p string) bool { return strings.ContainsAny(p, "*?[") }
 func (l *lint) checkFiles(d *Definition) {
 	seen := map[string]bool{MainFile: true}
 	for i, name := range d.Files {
-		key := fmt.Sprintf("files[%d]", i)
+		key := l.fileKey(i)
 		if problem := pathProblem(name); problem != "" {
 			l.add(key, "%s", problem)
 		}
@@ -66,7 +66,9 @@ func (l *lint) checkFiles(d *Definition) {
 		seen[name] = true
 	}
 
-	if len(d.Files) > MaxFiles {
+	if len(d.Files) > MaxFiles && len(d.FilePatterns) > 0 {
+		l.add("files", "matches more than %d files, which is the limit", MaxFiles)
+	} else if len(d.Files) > MaxFiles {
 		l.add("files", "lists %d files; the limit is %d", len(d.Files), MaxFiles)
 	}
 
@@ -110,7 +112,7 @@ func (l *lint) checkPathConflicts(d *Definition) {
 
 	for i, f := range d.Files {
 		if !slices.Contains(d.Files[:i], f) { // checkFiles reports duplicates
-			add(fmt.Sprintf("files[%d]", i), f, "the file "+clip(f))
+			add(l.fileKey(i), f, "the file "+clip(f))
 		}
 	}
 

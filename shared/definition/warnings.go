@@ -2,7 +2,9 @@ package definition
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 )
 
 // Warnings lists requirements of a definition that only some sites can meet. Its jobs wait for one of these sites.
@@ -19,6 +21,38 @@ func (d *Definition) Warnings() []string {
 	warn(d.Run.Launcher != "", "run.launcher: jobs wait for a site that can start MPI jobs")
 	warn(d.NeedsContainer(), "software.image: jobs wait for a site that can run containers")
 	return all
+}
+
+// folderEndings are those of data that are folders: Measurement Sets, Zarr stores and images of CASA.
+var folderEndings = []string{".ms", ".zarr", ".image"}
+
+// formatWarnings lists what a newer format would change for the code.
+func (d *Definition) formatWarnings() []string {
+	if d.Format >= 2 {
+		return nil
+	}
+	var all []string
+	for _, in := range d.Inputs {
+		if in.Multiplicity.Many() {
+			all = append(all, fmt.Sprintf("format: the files of input %s get a number before their names, as in "+
+				"000-a.fits; with format = 2 they keep their names", in.Name))
+		}
+	}
+	for _, o := range d.Outputs {
+		if slices.Contains(folderEndings, strings.ToLower(path.Ext(o.File))) {
+			all = append(all, fmt.Sprintf("format: if output %s is a folder, only format = 2 delivers it", o.Name))
+		}
+	}
+	return all
+}
+
+// leftOutWarnings names what folders and patterns in "files" have left out, unless another entry has chosen it.
+func leftOutWarnings(d *Definition, files []leftOutFile) []string {
+	files = slices.DeleteFunc(files, func(f leftOutFile) bool { return slices.Contains(d.Files, f.path) })
+	if len(files) == 0 {
+		return nil
+	}
+	return []string{"files: left out: " + listLeftOut(files)}
 }
 
 // NeedsContainer reports whether the code runs in a container image.

@@ -257,7 +257,8 @@ func (a *App) lintCommand() *cobra.Command {
 definition.toml.
 
 Each error is printed with file, line and key, and the exit status is 1. For a correct definition, its version and
-digest are printed. Warnings name what only some sites have: jobs wait for one of these.`,
+digest are printed. Warnings name what only some sites have, files that are left out, Windows line ends, and what a
+newer format would change.`,
 		"  consort definition lint examples/periodogram\n  consort definition lint */definition.toml",
 		argumentCount(1, -1), func(_ *cobra.Command, args []string) error {
 			var all []lintResult
@@ -315,7 +316,7 @@ func lint(given string) lintResult {
 	bundle, err := loadDefinition(dir)
 	if err == nil {
 		l.Name, l.Version, l.Digest = bundle.Definition.Name, bundle.Definition.Version, bundle.Digest
-		l.Warnings, l.bundle = bundle.Definition.Warnings(), bundle
+		l.Warnings, l.bundle = append(bundle.Definition.Warnings(), bundle.Warnings...), bundle
 		return l
 	}
 	if errors.Is(err, fs.ErrNotExist) {

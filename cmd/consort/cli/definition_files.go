@@ -66,7 +66,11 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 		}
 	}
 	for i, name := range names {
-		err := errors.Join(root.MkdirAll(filepath.Dir(name), 0o777), root.WriteFile(name, files[name], 0o666))
+		mode := os.FileMode(0o666)
+		if definition.IsProgram(files[name]) {
+			mode = 0o777
+		}
+		err := errors.Join(root.MkdirAll(filepath.Dir(name), 0o777), root.WriteFile(name, files[name], mode))
 		if err != nil {
 			return err
 		}
@@ -91,6 +95,18 @@ func readFolder(path string) (*definition.Bundle, error) {
 		problems = append(problems, errors.New(e.text))
 	}
 	return l.bundle, errors.Join(problems...)
+}
+
+// readOwnFolder is readFolder for a definition that is to be run. It prints the warnings for its author.
+func (a *App) readOwnFolder(path string) (*definition.Bundle, error) {
+	bundle, err := readFolder(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range bundle.Warnings {
+		a.notify("Warning: %s", warning)
+	}
+	return bundle, nil
 }
 
 // readBundle reads the definition in a folder. If there is no such folder, it fetches the one with this name.

@@ -29,7 +29,7 @@ You can upload many drafts of one version.`,
 }
 
 func (a *App) publish(ctx context.Context, folder string, draft bool) error {
-	bundle, err := readFolder(folder)
+	bundle, err := a.readOwnFolder(folder)
 	if err != nil {
 		return err
 	}

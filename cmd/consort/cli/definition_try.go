@@ -49,7 +49,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if a.quiet {
 		job.Log = io.Discard
 	}
-	if job.Bundle, err = readFolder(folder); err != nil {
+	if job.Bundle, err = a.readOwnFolder(folder); err != nil {
 		return err
 	}
 	if job.Policy, err = a.tryPolicy(f.policy); err != nil {

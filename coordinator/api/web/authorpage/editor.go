@@ -35,8 +35,8 @@ type work struct {
 // paths returns definition.toml and the files that it lists. If it cannot be read, it returns all files, so that none
 // is lost.
 func (w *work) paths() []string {
-	source, exists := w.files[definition.MainFile]
-	listed, ok := definition.ListedFiles(source)
+	_, exists := w.files[definition.MainFile]
+	listed, ok := definition.ListedFiles(w.files)
 	if exists && !ok {
 		listed = slices.Sorted(maps.Keys(w.files))
 	}
@@ -47,13 +47,6 @@ func (w *work) paths() []string {
 		}
 	}
 	return paths
-}
-
-// bundle checks the definition. Files that it does not list are not part of it.
-func (w *work) bundle() (*definition.Bundle, error) {
-	files, paths := maps.Clone(w.files), w.paths()
-	maps.DeleteFunc(files, func(path string, _ []byte) bool { return !slices.Contains(paths, path) })
-	return definition.FromFiles(files)
 }
 
 // add reads one part of the form. A later part replaces the file of an earlier one.
@@ -152,7 +145,10 @@ func valueOf(parts []request.Part, name string) string {
 // answer publishes the files, stores them as a draft, or checks them. After a problem, it shows the editor again.
 func (h *Handlers) answer(c *fiber.Ctx, w *work, do string) error {
 	e := newEditor(c, w)
-	bundle, err := w.bundle()
+	bundle, err := definition.FromFolder(w.files)
+	if err == nil {
+		e.Warnings = append(e.Warnings, bundle.Warnings...)
+	}
 	switch next := map[string]string{"publish": "publish", "try": "codes"}[do]; {
 	case err != nil:
 	case next == "":

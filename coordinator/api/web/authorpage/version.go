@@ -100,6 +100,7 @@ func (h *Handlers) getVersion(c *fiber.Ctx, s *stored) error {
 	for _, d := range all {
 		p.All = append(p.All, newVersion(c, d))
 	}
+	p.Editor.Warnings = s.bundle.Warnings
 	if _, p.NotInOPUS, err = opus.Export(s.bundle); err != nil {
 		return err
 	}
@@ -154,6 +155,9 @@ func getZip(c *fiber.Ctx, s *stored) error {
 		archive := zip.NewWriter(w)
 		for _, f := range s.bundle.Files {
 			header := &zip.FileHeader{Name: s.Record.Name + "/" + f.Path, Modified: time.UnixMicro(s.Record.PublishedUs)}
+			if definition.IsProgram(f.Data) {
+				header.SetMode(0o755)
+			}
 			file, err := archive.CreateHeader(header)
 			if err != nil {
 				return err

@@ -1,0 +1,53 @@
+package definition
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// IsProgram reports whether a file of a definition can be executed: it begins with "#!", or it is compiled. The content
+// decides, because uploads and the digest have no permissions.
+func IsProgram(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("#!")) || bytes.HasPrefix(data, []byte("\x7fELF"))
+}
+
+// shells take a carriage return for a part of the last word of a line.
+var shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh", "csh", "tcsh"}
+
+// isShellScript reports whether a shell reads a file, as far as its name, its first line or run.command show that.
+func (d *Definition) isShellScript(name string, data []byte) bool {
+	words := append(interpreter(data), strings.TrimPrefix(path.Ext(name), "."))
+	if name == d.Run.Script && len(d.Run.Command) > 0 {
+		words = append(words, d.Run.Command[0].List...)
+	}
+	return slices.ContainsFunc(strings.Fields(strings.Join(words, " ")), func(word string) bool {
+		return slices.Contains(shells, path.Base(word))
+	})
+}
+
+// checkLineEnds names the scripts that have Windows line ends. It is an error only from format 2, and only for a shell
+// script whose first line has one: a single carriage return can be meant, and a packed archive can follow the script.
+func (l *lint) checkLineEnds(d *Definition, contents map[string][]byte) {
+	for i, name := range d.Files {
+		data := contents[name]
+		before, _, found := bytes.Cut(data, []byte("\r\n"))
+		if !found || bytes.IndexByte(before, 0) >= 0 {
+			continue
+		}
+		line := bytes.Count(before, []byte("\n")) + 1
+		text := fmt.Sprintf("%q has Windows line ends (CRLF) from line %d", name, line)
+		const advice = "; save it with Unix line ends (LF), for example with dos2unix"
+
+		switch isShell := d.isShellScript(name, data); {
+		case isShell && line == 1 && d.Format >= 2:
+			l.add(l.fileKey(i), "%s, which a shell cannot read%s", text, advice)
+		case isShell:
+			l.warnings = append(l.warnings, "files: "+text+", which a shell cannot read"+advice)
+		case line == 1 && interpreter(data) != nil && name != d.Run.Script:
+			l.warnings = append(l.warnings, "files: "+text+", so it cannot be executed"+advice)
+		}
+	}
+}
