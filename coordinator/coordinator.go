@@ -366,5 +366,8 @@ func (s *Server) Addresses() Addresses {
 // DefinitionErrors returns the errors of job definitions that were not published at the start, with file, line and key.
 func (s *Server) DefinitionErrors() []string { return s.definitions.LoadErrors() }
 
+// WaitingDefinitions returns a text about job definitions that wait for a higher feature level, or "".
+func (s *Server) WaitingDefinitions() string { return s.definitions.WaitingNotice() }
+
 // DefinitionsVersion returns a number that changes when a definition is published or changed.
 func (s *Server) DefinitionsVersion() uint64 { return s.state.DefinitionsVersion() }

@@ -45,6 +45,7 @@ func (s *Server) enterCluster(ctx context.Context) error {
 	if err == nil {
 		close(s.started)
 		s.background.start("after the start", s.state.WaitChecked)
+		s.background.startLoop(s.definitions.PublishWaiting)
 	}
 	return err
 }

@@ -85,6 +85,9 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 	for _, p := range server.DefinitionErrors() {
 		logger.Error("job definition has an error and was not published", "problem", p)
 	}
+	if notice := server.WaitingDefinitions(); notice != "" {
+		logger.Warn(notice)
+	}
 	scheme := "http"
 	if cfg.TLSCert != "" {
 		scheme = "https"

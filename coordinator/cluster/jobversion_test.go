@@ -4,18 +4,47 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/examples"
 )
 
+var probeOfFirstLevel = definitions.Folder{Name: "old", FS: fstest.MapFS{"definition.toml": {Data: []byte(`format = 1
+name = "probe"
+version = "1.0.0"
+title = "Probe"
+run.command = ["true"]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+`)}}}
+
+// TestDefinitionsWaitForLevel: a node starts although its level is too low for the examples, and publishes them later.
+func TestDefinitionsWaitForLevel(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		cfg := folderOfFirstLevel(t)
+		cfg.Definitions = []definitions.Folder{{Name: "examples", FS: examples.FS}, probeOfFirstLevel}
+		n := startWith(t, cfg)
+		version := func() string { return n.Get("/api/v1/definitions/probe").Text() }
+		list := n.Do(coordtest.Request{Method: http.MethodGet, Path: "/api/v1/definitions", Token: coordtest.Operator})
+		coordtest.CheckHas(t, list.Text(), "wait for feature level", "probe 1.1.0; see consort cluster upgrade")
+		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.0.0"`)
+
+		n.Do(coordtest.Request{Method: http.MethodPost, Path: "/api/v1/cluster/upgrade", Token: coordtest.Operator})
+		coordtest.WaitFor(t, "no definition waits", func() bool { return n.WaitingDefinitions() == "" })
+		coordtest.CheckHas(t, version(), `"name":"probe","version":"1.1.0"`)
+		if problems := n.DefinitionErrors(); len(problems) > 0 {
+			t.Errorf("got the errors %q, want none", problems)
+		}
+	})
+}
+
 // TestUpgradeKeepsProvenance: a job names the version of the coordinator that created it, or none if the feature level
 // was too low to store that. It never names the version that runs now.
 func TestUpgradeKeepsProvenance(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		cfg := folderOfFirstLevel(t)
-		cfg.Version, cfg.Definitions = "v1", []definitions.Folder{{Name: "examples", FS: examples.FS}}
+		cfg.Version, cfg.Definitions = "v1", []definitions.Folder{probeOfFirstLevel}
 		n := startWith(t, cfg)
 		newJob := func() string {
 			job := n.Do(coordtest.Form("/rest/probe")).Header.Get("Location")

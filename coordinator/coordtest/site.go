@@ -136,8 +136,9 @@ func (s *Site) PollRequest(slots, wait int, at ...siteapi.AttemptInfo) siteapi.P
 	room := siteapi.Capacity{Slots: slots, Cores: slots, MemoryBytes: 64 << 30}
 	return siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: s.boot, Version: "test", BatchSystem: "local",
-		WorkFolderID: "work", Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40}, Free: room, Total: room,
-		Accepts: []siteapi.AcceptRule{{}}, URLs: []string{"https://archive.example/"}, Attempts: at, Wait: wait,
+		WorkFolderID: "work", Free: room, Total: room,
+		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
+		Accepts:      []siteapi.AcceptRule{{}}, URLs: []string{"https://archive.example/"}, Attempts: at, Wait: wait,
 	}
 }
 

@@ -24,12 +24,15 @@ var (
 	ErrNotFound = errors.New("no such definition")
 	// ErrRefused is returned if a definition cannot be published. The message has the reason.
 	ErrRefused = errors.New("the definition is refused")
+	// errLevel is returned with ErrRefused if the feature level of the cluster is too low for a definition.
+	errLevel = errors.New("see consort cluster upgrade")
 )
 
 // State is the replicated state.
 type State interface {
 	View(func(*state.View) error) error
 	DefinitionsVersion() uint64
+	Level() uint32
 }
 
 // Files is the content store.
@@ -57,6 +60,7 @@ type Service struct {
 	cache        map[string]*Published             // results of Get, by its argument
 	cacheVersion uint64                            // version of the definitions in the state when the cache was filled
 	loadErrors   []string
+	waiting      []waitingDefinition
 }
 
 // New returns a Service.
@@ -76,6 +80,9 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
 	body.NeedsFolders = d.Level() >= definition.LevelFolders
+	if err := s.checkLevel(ctx, c); err != nil {
+		return err
+	}
 	for _, f := range bundle.Files {
 		if err := s.store(ctx, f.SHA256, f.Data); err != nil {
 			return fmt.Errorf("store %s of %s: %w", f.Path, d.Name, err)
@@ -91,6 +98,19 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 		return fmt.Errorf("%w: %s %s: %s", ErrRefused, d.Name, d.Version, result.Message)
 	}
 	return nil
+}
+
+// checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.
+func (s *Service) checkLevel(ctx context.Context, c *command.Command) error {
+	needed := c.NeededLevel()
+	if needed <= s.state.Level() {
+		return nil
+	}
+	if err := s.log.WaitRead(ctx); err != nil || needed <= s.state.Level() { // the level may have just risen
+		return err
+	}
+	d := c.GetPublishDefinition()
+	return fmt.Errorf("%w: %s %s: this needs feature level %d; %w", ErrRefused, d.Name, d.Version, needed, errLevel)
 }
 
 // store stores a file unless it can be read. So a node with known definitions starts while new files cannot be stored.
@@ -141,13 +161,17 @@ func (s *Service) LoadErrors() []string {
 	return append([]string(nil), s.loadErrors...)
 }
 
-// Problems is LoadErrors for a user. Only who may read all access rules gets them: they can name definitions that
-// others may not know.
+// Problems is LoadErrors and WaitingNotice for a user. Only who may read all access rules gets them: they can name
+// definitions that others may not know.
 func (s *Service) Problems(p auth.Principal) []string {
 	if s.guard.Allow(p, auth.ReadAccounts, auth.Cluster) != nil {
 		return nil
 	}
-	return s.LoadErrors()
+	problems := s.LoadErrors()
+	if notice := s.WaitingNotice(); notice != "" {
+		problems = append(problems, notice)
+	}
+	return problems
 }
 
 // Get returns a definition by "name" (its current version) or "name@version". The name can be an alias.

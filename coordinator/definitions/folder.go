@@ -6,9 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
+	"time"
 
+	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/retry"
 )
 
 // Folder has definitions to publish: either one, with definition.toml in the folder itself, or several, each in a
@@ -19,41 +24,89 @@ type Folder struct {
 }
 
 // PublishAll publishes all definitions in the folders. It skips those with errors, and LoadErrors returns these errors.
+// Those that need a higher feature level are left to PublishWaiting.
 // An error of PublishAll itself is one of the cluster, for example that there is no leader.
 func (s *Service) PublishAll(ctx context.Context, folders ...Folder) error {
 	var loadErrors []string
+	var waiting []waitingDefinition
 	for _, f := range folders {
 		dirs, err := f.definitionDirs()
 		if err != nil {
 			loadErrors = append(loadErrors, f.errorLines(".", err)...)
 		}
 		for _, dir := range dirs {
-			lines, err := s.publishDir(ctx, f, dir)
+			bundle, err := definition.Load(f.FS, dir)
 			if err != nil {
+				loadErrors = append(loadErrors, f.errorLines(dir, err)...)
+				continue
+			}
+			switch err := s.Publish(ctx, bundle); {
+			case errors.Is(err, errLevel):
+				waiting = append(waiting, waitingDefinition{f, dir, bundle})
+			case errors.Is(err, ErrRefused):
+				loadErrors = append(loadErrors, f.errorLines(dir, err)...)
+			case err != nil:
 				return fmt.Errorf("publish %s: %w", path.Join(f.Name, dir), err)
 			}
-			loadErrors = append(loadErrors, lines...)
 		}
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.loadErrors = loadErrors
+	s.loadErrors, s.waiting = loadErrors, waiting
 	return nil
 }
 
-// publishDir publishes one definition. It returns the errors of the definition in errorLines.
-func (s *Service) publishDir(ctx context.Context, f Folder, dir string) (errorLines []string, err error) {
-	bundle, err := definition.Load(f.FS, dir)
-	if err != nil {
-		return f.errorLines(dir, err), nil
+// waitingDefinition is a definition of a folder for which the feature level of the cluster is too low.
+type waitingDefinition struct {
+	folder Folder
+	dir    string
+	bundle *definition.Bundle
+}
+
+// levelCheckGap is the time between two looks at the feature level while definitions wait for it.
+const levelCheckGap = time.Second
+
+// PublishWaiting publishes the definitions that PublishAll has left, when the feature level has risen. It returns when
+// none is left, or ctx ends. LoadErrors gets those that are refused then.
+func (s *Service) PublishWaiting(ctx context.Context) {
+	s.mu.Lock()
+	waiting := s.waiting
+	s.mu.Unlock()
+	for len(waiting) > 0 {
+		w, err := waiting[0], errLevel
+		if s.state.Level() >= command.KnownLevel {
+			err = s.Publish(ctx, w.bundle)
+		}
+		if err != nil && (errors.Is(err, errLevel) || !errors.Is(err, ErrRefused)) {
+			if retry.Sleep(ctx, levelCheckGap) != nil {
+				return
+			}
+			continue
+		}
+
+		waiting = waiting[1:]
+		s.mu.Lock()
+		if s.waiting = waiting; err != nil {
+			s.loadErrors = slices.Concat(s.loadErrors, w.folder.errorLines(w.dir, err))
+		}
+		s.mu.Unlock()
 	}
-	if err := s.Publish(ctx, bundle); errors.Is(err, ErrRefused) {
-		return f.errorLines(dir, err), nil
-	} else if err != nil {
-		return nil, err
+}
+
+// WaitingNotice names the definitions that wait for a higher feature level. It is empty if there are none.
+func (s *Service) WaitingNotice() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.waiting) == 0 {
+		return ""
 	}
-	return nil, nil
+	var names []string
+	for _, w := range s.waiting {
+		names = append(names, w.bundle.Definition.Name+" "+w.bundle.Definition.Version)
+	}
+	return fmt.Sprintf("job definitions wait for feature level %d, and are published when the level has risen: %s; %v",
+		command.KnownLevel, strings.Join(names, ", "), errLevel)
 }
 
 // definitionDirs returns the folders of the definitions, relative to f. It is "." if f itself is a definition.

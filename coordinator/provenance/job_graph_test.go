@@ -102,9 +102,9 @@ func TestDocumentHasDefinition(t *testing.T) {
 	checkStatements(t, draft, job,
 		`entity(jdl:many.v…, [prov:type='prov:Plan'…fed:resultsLicence="…"`,
 		`wasAttributedTo(jdl:many.v…, agt:…, [voprov:role="…"`,
-		`entity(jdl:many.v1.0.0.c.many.sh, [prov:type='voprov:ConfigFileDescription', prov:type='fed:Script'…fed:sha256="…`,
+		`entity(jdl:many.v1.1.0.c.many.sh, [prov:type='voprov:ConfigFileDescription', prov:type='fed:Script'…fed:sha256="…`,
 		`entity(job:JOB.c.many.sh, [prov:type='voprov:ConfigFile', prov:type='fed:Script'…fed:sha256="…`,
-		`wasInfluencedBy(job:JOB.c.many.sh, jdl:many.v1.0.0.c.many.sh, [prov:type='voprov:DescriptionRelation'])`,
+		`wasInfluencedBy(job:JOB.c.many.sh, jdl:many.v1.1.0.c.many.sh, [prov:type='voprov:DescriptionRelation'])`,
 		`entity(ent:JOB.r.prov, [prov:type='prov:Bundle', prov:type='fed:ProvenanceRecord'`,
 		`wasAttributedTo(ent:JOB.r.prov, agt:ctl…`,
 	)

@@ -11,6 +11,7 @@ import (
 
 	"consort/agent/client"
 	"consort/coordinator/auth"
+	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -141,7 +142,8 @@ func (a *simulatedAgent) pollRequest(free, total int) *siteapi.PollRequest {
 	}
 	return &siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: a.boot, Version: "benchmark", BatchSystem: "local", WorkFolderID: "work",
-		Free: room(free), Total: room(total), Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40},
-		Accepts: []siteapi.AcceptRule{{}}, Attempts: a.journal, Wait: 20,
+		Free: room(free), Total: room(total),
+		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
+		Accepts:      []siteapi.AcceptRule{{}}, Attempts: a.journal, Wait: 20,
 	}
 }

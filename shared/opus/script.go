@@ -19,7 +19,7 @@ const maxEmbedded = 256 << 10
 // them. An imported definition gets its own script back.
 func exportScript(b *definition.Bundle, report *Report) string {
 	d, files := b.Definition, b.Contents()
-	if len(d.Files) == 2 && bytes.Equal(files[runnerFile], runner) && files[scriptFile] != nil &&
+	if len(d.Files) == 2 && isRunner(b.File(runnerFile)) && files[scriptFile] != nil &&
 		!slices.ContainsFunc(d.Outputs, isRenamed) {
 		return string(files[scriptFile])
 	}
@@ -41,6 +41,13 @@ func exportScript(b *definition.Bundle, report *Report) string {
 	}
 	writeCommand(&out, d)
 	return out.String()
+}
+
+// firstRunner is the SHA-256 of the runner in definitions that the first release has imported.
+const firstRunner = "e5127cfc6ec730ce86503814fd7a5a80e01ff209cc36c2c7929537a774cd0f95"
+
+func isRunner(f *definition.File) bool {
+	return f != nil && (bytes.Equal(f.Data, runner) || f.SHA256 == firstRunner)
 }
 
 // isRenamed reports whether the import may have given an output another name than its variable has.
