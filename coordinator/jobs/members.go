@@ -21,7 +21,7 @@ const MemberMemory = 300
 // IsFolder reports whether a member of a collection is a folder.
 func IsFolder(f *command.File) bool { return strings.HasSuffix(f.Path, "/") }
 
-// Members calls fn for every member of a collection, in the order of the manifest. Members can be folders; see IsFolder.
+// Members calls fn for every member of a collection, in the order of the manifest. Some can be folders.
 func (s *Service) Members(ctx context.Context, j *Job, o *command.Output, fn func(*command.File) error) error {
 	return s.eachMember(ctx, j, o.Id, fn)
 }

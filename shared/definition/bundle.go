@@ -58,8 +58,8 @@ func (b *Bundle) Contents() map[string][]byte {
 	return contents
 }
 
-// ListedFiles returns the files that the MainFile in contents lists, also if it has other problems. Folders and patterns
-// choose from contents. ok is false if the text cannot be decoded.
+// ListedFiles returns the files that the MainFile in contents lists, also if it has other problems. Folders and
+// patterns choose from contents. ok is false if the text cannot be decoded.
 func ListedFiles(contents map[string][]byte) (paths []string, ok bool) {
 	d, _, err := parse(MainFile, contents[MainFile], pathList(sortedKeys(contents)))
 	if err != nil {

@@ -43,7 +43,7 @@ func (l *lint) expandFiles(d *Definition, source fileSource) {
 	}
 }
 
-// chooseFiles returns the files of one entry. expanded is false if the entry is the name of a file, which may be missing.
+// chooseFiles returns the files of one entry. expanded is false if the entry names a file, which may be missing.
 func (l *lint) chooseFiles(key, entry string, source fileSource) (paths []string, expanded bool) {
 	s := new(selection)
 	s.entry, s.onlyFolders = strings.CutSuffix(entry, "/")
