@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 	"sync"
 
 	"consort/coordinator/command"
@@ -17,9 +16,6 @@ const memberCacheFiles = 200_000
 
 // MemberMemory is about how many bytes a member of a Listing needs.
 const MemberMemory = 300
-
-// IsFolder reports whether a member of a collection is a folder.
-func IsFolder(f *command.File) bool { return strings.HasSuffix(f.Path, "/") }
 
 // Members calls fn for every member of a collection, in the order of the manifest. Some can be folders.
 func (s *Service) Members(ctx context.Context, j *Job, o *command.Output, fn func(*command.File) error) error {
@@ -56,7 +52,7 @@ type Listing struct {
 func (l *Listing) size() int { return len(l.Files) + len(l.Folders) }
 
 func (l *Listing) add(o *command.Output, f *command.File) {
-	if !IsFolder(f) {
+	if !f.IsFolder() {
 		l.Files, l.byPath[f.Path] = append(l.Files, f), f
 		return
 	}

@@ -18,8 +18,8 @@ import (
 	"consort/shared/uws"
 )
 
-// command runs "consort", checks its exit status, and returns its standard output and its messages.
-func (u *user) command(status int, args ...string) (out, messages string) {
+// cli runs "consort", checks its exit status, and returns its standard output and its messages.
+func (u *user) cli(status int, args ...string) (out, messages string) {
 	u.Helper()
 	var data, errs bytes.Buffer
 	env := map[string]string{"CONSORT_SERVER": u.url, "CONSORT_TOKEN": u.token}
@@ -33,11 +33,11 @@ func (u *user) command(status int, args ...string) (out, messages string) {
 // runLine runs a line of shell as a job of the definition "folders".
 func (u *user) runLine(line string, more ...string) userapi.Ref {
 	u.Helper()
-	id, _ := u.command(0, append([]string{"job", "submit", "folders", "--wait", "-p", "line=" + line}, more...)...)
+	id, _ := u.cli(0, append([]string{"job", "submit", "folders", "--wait", "-p", "line=" + line}, more...)...)
 	return userapi.Ref{Definition: "folders", ID: id}
 }
 
-func (u *user) wantAnswer(ref userapi.Ref, want string) {
+func (u *user) wantText(ref userapi.Ref, want string) {
 	u.Helper()
 	if got := u.mustGet(jobPath(ref, "/results/answer")); got != want {
 		u.Errorf("job %s answers\n%s\nwant\n%s", ref.ID, got, want)
@@ -111,20 +111,20 @@ func folderKeepsItsTree(u *user) {
 	}
 	for _, ref := range []userapi.Ref{first, second} {
 		u.readProvenance(ref)
-		u.command(0, "prov", "verify", ref.ID)
+		u.cli(0, "prov", "verify", ref.ID)
 	}
-	if lineage, _ := u.command(0, "prov", "lineage", second.ID); !strings.Contains(lineage, "mine.zarr") {
+	if lineage, _ := u.cli(0, "prov", "lineage", second.ID); !strings.Contains(lineage, "mine.zarr") {
 		u.Errorf("the lineage does not lead to the uploaded folder:\n%s", lineage)
 	}
-	if again, _ := u.command(0, "prov", "rerun", first.ID, "-q"); u.wait(userapi.Ref{Definition: "folders", ID: again},
+	if again, _ := u.cli(0, "prov", "rerun", first.ID, "-q"); u.wait(userapi.Ref{Definition: "folders", ID: again},
 		uws.Completed) != nil && u.job(userapi.Ref{ID: again}).Inputs[0].SHA256 != u.job(first).Inputs[0].SHA256 {
 		u.Error("prov rerun sent another folder")
 	}
 
-	u.command(0, "job", "rm", first.ID)
-	third, _ := u.command(0, "job", "submit", "--like", second.ID, "--wait")
+	u.cli(0, "job", "rm", first.ID)
+	third, _ := u.cli(0, "job", "submit", "--like", second.ID, "--wait")
 	out := u.TempDir()
-	u.command(0, "job", "results", "get", third, "-d", out)
+	u.cli(0, "job", "results", "get", third, "-d", out)
 	tree[".zgroup"], tree["new/"] = "{}1\n", ""
 	if diff := cmp.Diff(tree, readTree(u.T, filepath.Join(out, "store.zarr"))); diff != "" {
 		u.Errorf("the downloaded folder (-want +got):\n%.2000s", diff)
@@ -135,18 +135,18 @@ func collectionIsOneInput(u *user) {
 	first := u.runLine("mkdir -p out/a.ms/SUB; echo t >out/a.ms/table.dat; for i in $(seq 350); do echo $i >out/$i.txt; done")
 	all := "frames=consort:" + first.ID + "/all"
 	second := u.runLine(`echo $# $(cat frames/350.txt frames/a.ms/table.dat) frames/a.ms/*/ >answer.txt`, "-f", all)
-	u.wantAnswer(second, "351 350 t frames/a.ms/SUB/\n")
+	u.wantText(second, "351 350 t frames/a.ms/SUB/\n")
 	if inputs := u.job(second).Inputs; len(inputs) != 1 {
 		u.Errorf("the job has %d inputs, want one", len(inputs))
 	}
 
 	one := u.runLine(`echo "$@" frames/a.ms/* >answer.txt`, "-f", all+"/out/a.ms")
-	u.wantAnswer(one, "frames/a.ms frames/a.ms/SUB frames/a.ms/table.dat\n")
+	u.wantText(one, "frames/a.ms frames/a.ms/SUB frames/a.ms/table.dat\n")
 	u.readProvenance(one)
-	u.command(0, "prov", "lineage", one.ID)
-	u.command(0, "prov", "verify", one.ID)
+	u.cli(0, "prov", "lineage", one.ID)
+	u.cli(0, "prov", "verify", one.ID)
 	u.mustGet("/jobs/" + one.ID)
-	u.wantAnswer(u.runLine(`ls store.zarr | wc -l >answer.txt`, "-f", "store=consort:"+first.ID+"/all"), "351\n")
+	u.wantText(u.runLine(`ls store.zarr | wc -l >answer.txt`, "-f", "store=consort:"+first.ID+"/all"), "351\n")
 }
 
 func inputsKeepTheirNames(u *user) {
@@ -159,7 +159,7 @@ func inputsKeepTheirNames(u *user) {
 	}
 	line := `for f in "$@" table.*; do echo "$f $(cat "$f")"; done >answer.txt; grep -c night.csv.gz "$CONSORT_INPUTS" >>answer.txt`
 	ref := u.runLine(line, args...)
-	u.wantAnswer(ref, "frames/J0437+4715.fits 1\nframes/é a.fits 2\nframes/2-é a.fits 4\nframes/é a.head 3\n"+
+	u.wantText(ref, "frames/J0437+4715.fits 1\nframes/é a.fits 2\nframes/2-é a.fits 4\nframes/é a.head 3\n"+
 		"frames/2-é a.head 5\ntable.csv.gz 6\n1\n")
 	if notes := fmt.Sprint(u.job(ref).Notes); !strings.Contains(notes, `"é a.head" as "frames/2-é a.head"`) {
 		u.Errorf("the notes are %s, want the changed names", notes)
@@ -170,7 +170,7 @@ func inputsKeepTheirNames(u *user) {
 
 	twins := writeTree(u.T, "", map[string]string{"g.fits": "same", "r.fits": "same"})
 	for _, name := range []string{"g.fits", "r.fits"} {
-		u.wantAnswer(u.runLine(`echo "$@" >answer.txt`, "--reuse", "-f", "frames=@"+twins+"/"+name), "frames/"+name+"\n")
+		u.wantText(u.runLine(`echo "$@" >answer.txt`, "--reuse", "-f", "frames=@"+twins+"/"+name), "frames/"+name+"\n")
 	}
 }
 
@@ -187,7 +187,7 @@ func foldersAreRefused(u *user) {
 	dir := writeTree(u.T, "obs.ms", map[string]string{"table.dat": "t"})
 	made := u.runLine("mkdir store.zarr")
 	for _, input := range []string{"@" + dir, "consort:" + made.ID + "/changed"} {
-		if _, messages := u.command(1, "job", "submit", "untidy-1", "-f", "plan="+input); !strings.Contains(messages, "format 1") {
+		if _, messages := u.cli(1, "job", "submit", "untidy-1", "-f", "plan="+input); !strings.Contains(messages, "format 1") {
 			u.Errorf("a folder for format 1: got %q, want the reason", messages)
 		}
 	}
@@ -207,10 +207,10 @@ func TestMeasurementSet(t *testing.T) {
 	}
 	t.Parallel()
 	u := newOrdinaryDev(t, "testdata/casacore").userIn(t)
-	written, _ := u.command(0, "job", "submit", "ms-write", "--wait")
-	flagged, _ := u.command(0, "job", "submit", "ms-flag", "--wait", "-f", "ms=consort:"+written+"/ms")
+	written, _ := u.cli(0, "job", "submit", "ms-write", "--wait")
+	flagged, _ := u.cli(0, "job", "submit", "ms-flag", "--wait", "-f", "ms=consort:"+written+"/ms")
 	out := t.TempDir()
-	u.command(0, "job", "results", "get", flagged, "-d", out)
+	u.cli(0, "job", "results", "get", flagged, "-d", out)
 
 	got := runProgram(t, python, "-c", `import sys
 from casacore import tables

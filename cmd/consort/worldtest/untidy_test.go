@@ -31,7 +31,7 @@ func TestUntidyCodes(t *testing.T) {
 	w := newOrdinaryDev(t, "testdata/untidy")
 	for n := range codes {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			code := newUntidyCode(rand.New(rand.NewPCG(*seed, uint64(n))), 1+n%2)
+			code := newUntidyCode(rand.New(rand.NewPCG(*seed, uint64(n))), 1+n%2, n/2%8)
 			t.Cleanup(func() {
 				if t.Failed() {
 					t.Logf("seed %d, format %d:\n%s", *seed, code.format, code.script.String())
@@ -80,7 +80,8 @@ type untidyCode struct {
 	reason string // a part of the job's message
 }
 
-func newUntidyCode(random *rand.Rand, format int) *untidyCode {
+// newUntidyCode returns a code that ends in one of eight ways.
+func newUntidyCode(random *rand.Rand, format, ending int) *untidyCode {
 	c := &untidyCode{random: random, format: format, used: map[string]bool{}, whole: map[string]string{}, phase: uws.Completed}
 	c.line("mkdir out deep")
 	for range random.IntN(8) {
@@ -94,7 +95,7 @@ func newUntidyCode(random *rand.Rand, format int) *untidyCode {
 		c.named = append(c.named, "out/pipe-1", "out/pipe-99", "out/pipe-200")
 	}
 
-	switch random.IntN(8) {
+	switch ending {
 	case 0:
 		c.phase, c.reason = uws.Error, `no file matches "*.one"`
 	case 1:

@@ -163,7 +163,7 @@ func (h *Handlers) writeManifest(
 				return err
 			}
 		}
-		if jobs.IsFolder(f) {
+		if f.IsFolder() {
 			return m.Add(votable.File{Path: f.Path, ContentType: folderType})
 		}
 		return m.Add(votable.File{

@@ -194,7 +194,7 @@ func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output,
 	}
 	r.MoreMembers = o.Files
 	for _, m := range members {
-		if jobs.IsFolder(m) {
+		if m.IsFolder() {
 			r.Members = append(r.Members, memberView{Path: m.Path, Size: "folder"})
 			continue
 		}
