@@ -220,7 +220,7 @@ func TestBadFiles(t *testing.T) {
 		"variable of our own": {"format = 1\nenvironment = { CONSORT_JOB = 'c' }", "environment.CONSORT_JOB"},
 		"a host alone":        {"format = 1\nfetch.urls = ['archive.example.org']", "fetch.urls[0]"},
 		"a name of a user":    {"format = 1\nfetch.urls = ['https://me@archive.example.org/']", "user name"},
-		"part of a host":      {"format = 1\nfetch.urls = ['https://*.example.org/']", "fetch.urls[0]"},
+		"part of a host":      {"format = 1\nfetch.urls = ['https://*example.org/']", "fetch.urls[0]"},
 		"no URLs":             {"format = 1\nfetch.urls = []", "leave it out to fetch nothing"},
 		"no bytes":            {"format = 1\nfetch.max_size = '0 B'", "leave it out for 10 GiB"},
 		"too many URLs": {"format = 1\nfetch.urls = [" + strings.Repeat("'https://a.org/',",

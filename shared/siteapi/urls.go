@@ -1,13 +1,16 @@
 package siteapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/net/idna"
@@ -82,7 +85,7 @@ func canonicalHost(u *url.URL) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if port := u.Port(); port != "" && port != map[string]string{"http": "80", "https": "443"}[u.Scheme] {
+	if port := u.Port(); port != "" && port != defaultPorts[u.Scheme] {
 		return net.JoinHostPort(host, port), nil
 	}
 	if strings.Contains(host, ":") {
@@ -124,8 +127,9 @@ func endsInNumber(host string) bool {
 // CheckURLPattern returns an error if pattern is not a valid URL pattern. Patterns are in the policy of a site and list
 // the URLs from which it downloads inputs.
 //
-// A pattern is a URL without a query; its host may be AnyHost. If its path ends in "/", it matches everything below
-// that path, otherwise only that path. It matches any query.
+// A pattern is a URL without a query. Its host may be AnyHost, or "*.example.org" for all names that end so. Its port
+// may be a range, such as 8000-8099. If its path ends in "/", it matches everything below that path, otherwise only
+// that path. It matches any query.
 func CheckURLPattern(pattern string) error {
 	_, err := ParseURLPattern(pattern)
 	return err
@@ -133,33 +137,76 @@ func CheckURLPattern(pattern string) error {
 
 // URLPattern is a valid URL pattern; see CheckURLPattern.
 type URLPattern struct {
-	Scheme, Host string // Host has the port, if it is not the default of the scheme. It can be AnyHost.
-	path         string
+	// Host has the port, if it is not the default of the scheme. It is AnyHost if several hosts or ports can match.
+	Scheme, Host string
+
+	name  string // of the host; AnyHost; or ".example.org" for all names that end so
+	ports [2]int // the first and the last
+	path  string
 }
+
+// patternParts splits a pattern into scheme, wildcard, host, range of ports and path.
+var patternParts = regexp.MustCompile(`(?s)^([^/]*://)(\*\.?)?([^/]*?)(?::(\d{1,5})-(\d{1,5}))?(/.*)?$`)
+
+const maxPort = 65535
 
 // ParseURLPattern parses a pattern that is used more than once.
 func ParseURLPattern(pattern string) (URLPattern, error) {
-	scheme, rest, found := strings.Cut(pattern, "://"+AnyHost)
-	anyHost := found && (rest == "" || rest[0] == '/')
-	if anyHost {
-		pattern = scheme + "://any.invalid" + rest
+	m := patternParts.FindStringSubmatch(pattern)
+	if m == nil {
+		m = []string{3: pattern, 6: ""} // ParseURL says what is wrong
 	}
-	u, err := ParseURL(pattern)
+	wildcard, host, hasRange := m[2], m[3], m[4] != ""
+	if wildcard == AnyHost {
+		if host != "" && host[0] != ':' {
+			return URLPattern{}, fmt.Errorf(`%w: "*" must be the whole host, or be followed by a dot and a domain`, ErrURL)
+		}
+		host = "any.invalid" + host
+	}
+	u, err := ParseURL(m[1] + host + m[6])
 	if err != nil {
 		return URLPattern{}, err
 	}
 	if u.RawQuery != "" || u.ForceQuery || strings.ContainsAny(pattern, "#") {
 		return URLPattern{}, fmt.Errorf("%w: a pattern must not have a query or a fragment", ErrURL)
 	}
-	if anyHost {
-		u.Host = AnyHost
+
+	p := URLPattern{Scheme: u.Scheme, Host: u.Host, name: u.Hostname(), ports: [2]int{portOf(u), portOf(u)}, path: u.Path}
+	if wildcard != "" || hasRange {
+		p.Host = AnyHost
 	}
-	return URLPattern{Scheme: u.Scheme, Host: u.Host, path: u.Path}, nil
+	switch _, notAddress := netip.ParseAddr(p.name); {
+	case wildcard == AnyHost && m[3] == "":
+		p.name, p.ports = AnyHost, [2]int{0, maxPort}
+	case wildcard == AnyHost:
+		p.name = AnyHost
+	case wildcard != "" && (notAddress == nil || !strings.Contains(p.name, ".")):
+		return URLPattern{}, fmt.Errorf(`%w: "*." must be followed by a domain such as example.org`, ErrURL)
+	case wildcard != "":
+		p.name = "." + p.name
+	}
+	if hasRange {
+		p.ports[0], _ = strconv.Atoi(m[4])
+		p.ports[1], _ = strconv.Atoi(m[5])
+		if p.ports[0] < 1 || p.ports[0] > p.ports[1] || p.ports[1] > maxPort || u.Port() != "" {
+			return URLPattern{}, fmt.Errorf("%w: a range of ports must rise and lie in 1-%d", ErrURL, maxPort)
+		}
+	}
+	return p, nil
+}
+
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
+func portOf(u *url.URL) int {
+	port, _ := strconv.Atoi(cmp.Or(u.Port(), defaultPorts[u.Scheme])) // too many digits give a number that is no port
+	return port
 }
 
 // Matches reports whether the pattern matches u, which must come from ParseURL.
 func (p URLPattern) Matches(u *url.URL) bool {
-	if p.Scheme != u.Scheme || p.Host != u.Host && p.Host != AnyHost {
+	name, port := u.Hostname(), portOf(u)
+	hasName := p.name == AnyHost || p.name == name || strings.HasPrefix(p.name, ".") && strings.HasSuffix(name, p.name)
+	if p.Scheme != u.Scheme || !hasName || port < p.ports[0] || port > p.ports[1] {
 		return false
 	}
 	if strings.HasSuffix(p.path, "/") {
@@ -172,7 +219,7 @@ func (p URLPattern) Matches(u *url.URL) bool {
 func ParseDataURL(text string) (URLPattern, error) {
 	p, err := ParseURLPattern(text)
 	if err == nil && (p.Host == AnyHost || !strings.HasSuffix(p.path, "/")) {
-		err = errors.New(`the URL of a data folder must name its host and end in "/"`)
+		err = errors.New(`the URL of a data folder must name its host and end in "/", without a range of ports`)
 	}
 	return p, err
 }
@@ -195,10 +242,10 @@ func URLAllowed(patterns []string, u *url.URL) bool {
 	})
 }
 
-// HostListed reports whether a pattern matches u and names its host, instead of AnyHost.
+// HostListed reports whether a pattern matches u and names its host, without a wildcard.
 func HostListed(patterns []string, u *url.URL) bool {
 	return slices.ContainsFunc(patterns, func(text string) bool {
 		p, err := ParseURLPattern(text)
-		return err == nil && p.Host != AnyHost && p.Matches(u)
+		return err == nil && p.name == u.Hostname() && p.Matches(u)
 	})
 }

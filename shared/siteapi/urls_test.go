@@ -70,6 +70,14 @@ func TestURLAllowed(t *testing.T) {
 		{"https://*/", []string{"https://a.org/x", "https://127.0.0.1/", "https://b.org:8443/"}, []string{"http://a.org/x"}},
 		{"https://*/pub/", []string{"https://a.org/pub/x"}, []string{"https://a.org/x"}},
 		{"http://localhost:99/", []string{"http://localhost:99/x"}, []string{"http://localhost/x", "http://127.0.0.1:99/x"}},
+		{"https://*.A.org/pub/",
+			[]string{"https://x.a.org/pub/x", "https://y.x.a.org:443/pub/"},
+			[]string{"https://a.org/pub/", "https://xa.org/pub/", "https://x.a.org.evil/pub/", "https://x.a.org:8443/pub/"}},
+		{"http://a.org:80-8099",
+			[]string{"http://a.org/", "http://a.org:8099/x"}, []string{"http://a.org:79/", "http://a.org:8100/"}},
+		{"http://*.a.org:8000-8099/", []string{"http://x.a.org:8000/"}, []string{"http://x.a.org/", "http://b.org:8000/"}},
+		{"http://[::1]:1-9/", []string{"http://[::1]:5/"}, []string{"http://[::1]/"}},
+		{"https://*:443/", []string{"https://a.org/"}, []string{"https://a.org:8443/"}},
 		{"https://a.org", []string{"https://a.org/"}, nil},
 	} {
 		if err := CheckURLPattern(c.pattern); err != nil {
@@ -90,6 +98,8 @@ func TestURLAllowed(t *testing.T) {
 	for _, bad := range []string{
 		"", "*", "https://", "a.org/", "https://*.org/", "https://*x/", "https://*@a.org/",
 		"https://a.org/?q", "https://a.org/?", "https://a.org/#x", "ftp://a.org/",
+		"https://*./", "https://a.*.org/", "https://*.10.0.0.1/", "https://*.a.org@b.org/", "https://a.org:9-1/",
+		"https://a.org:0-1/", "https://a.org:1-70000/", "https://a.org:5:1-9/",
 	} {
 		if err := CheckURLPattern(bad); !errors.Is(err, ErrURL) {
 			t.Errorf("%q: got %v", bad, err)
@@ -98,8 +108,10 @@ func TestURLAllowed(t *testing.T) {
 }
 
 func TestHostListed(t *testing.T) {
-	patterns := []string{"https://*/", "http://[::1]:80/", "http://localhost:8080/x/"}
+	patterns := []string{"https://*/", "http://[::1]:80/", "http://localhost:8080/x/", "http://127.0.0.1:1-9/",
+		"https://*.a.org/"}
 	for text, want := range map[string]bool{
+		"http://127.0.0.1:5/": true, "https://x.a.org/": false,
 		"http://[::1]/": true, "http://localhost:8080/x/y": true,
 		"http://localhost:8080/y": false, "https://localhost:8080/x/y": false, "https://a.org/": false,
 	} {
