@@ -20,7 +20,7 @@ func (s *Service) StoreLog(ctx context.Context, a Attempt, name string, r io.Rea
 	limit := int64(siteapi.MaxLog)
 	if name == siteapi.LogProvenance {
 		limit = siteapi.MaxProvenance
-	} else if err := CheckStream(name); err != nil {
+	} else if err := CheckStream(name); err != nil && name != siteapi.LogPiece {
 		return siteapi.StoredLog{}, err
 	}
 	if _, _, err := s.openAttempt(ctx, a); err != nil {
@@ -73,7 +73,8 @@ func (s *Service) proof(a Attempt, name, sha256sum string, size int64) string {
 // checkLogs refuses logs that the attempt did not send.
 func (s *Service) checkLogs(a Attempt, f siteapi.Facts) error {
 	for _, l := range f.Logs {
-		if !hmac.Equal([]byte(l.Proof), []byte(s.proof(a, l.Name, l.SHA256, l.Size))) {
+		isProven := hmac.Equal([]byte(l.Proof), []byte(s.proof(a, l.Name, l.SHA256, l.Size)))
+		if !isProven || l.Name == siteapi.LogPiece {
 			return fmt.Errorf(
 				"%w: log %.64q has no valid proof; store the log and repeat the proof of the answer",
 				command.ErrInvalid, l.Name,

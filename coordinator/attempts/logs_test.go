@@ -26,8 +26,6 @@ func TestForeignLog(t *testing.T) {
 		for call, message := range map[string]any{
 			"/report": siteapi.Report{State: "running", Facts: facts},
 			"/commit": siteapi.CommitRequest{Facts: facts},
-			"/fail":   siteapi.FailRequest{Class: "user", Facts: facts},
-			"/close":  siteapi.CloseRequest{Facts: facts},
 		} {
 			status, e := w.Site.Call(a.Path()+call, message, nil)
 			if status != 400 || !strings.Contains(e.Message, "proof") {
@@ -35,7 +33,8 @@ func TestForeignLog(t *testing.T) {
 			}
 		}
 	}
-	if text := w.Get(mine + "/stdout").Text(); strings.Contains(text, "somebody") {
+	a.Fail("user", "over", siteapi.Facts{Logs: []siteapi.Log{unproven, proven, stderr}})
+	if text := w.Get(mine + "/stdout").Text(); strings.Contains(text, "somebody") || strings.HasPrefix(text, "mine") {
 		t.Errorf("shown: %s", text)
 	}
 	earlier.Fail("user", "over", siteapi.Facts{Logs: []siteapi.Log{proven}})

@@ -34,6 +34,11 @@ func (s *Service) Offsets(ctx context.Context, a Attempt, r siteapi.OffsetReques
 	if _, _, err := s.openAttempt(ctx, a); err != nil {
 		return siteapi.OffsetResponse{}, err
 	}
+	for _, path := range r.Paths {
+		if err := uploads.CheckPath(path); err != nil {
+			return siteapi.OffsetResponse{}, fmt.Errorf("%w: the name of output %.256q: %w", command.ErrInvalid, path, err)
+		}
+	}
 	return s.offsets.at(ctx, r.Node, a, r)
 }
 

@@ -2,11 +2,15 @@ package attempts
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"consort/coordinator/command"
+	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -50,24 +54,15 @@ func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 
 // Fail ends an attempt that did not complete.
 func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
-	if err := s.checkLogs(a, r.Facts); err != nil {
-		return siteapi.Answer{}, err
-	}
-	incomplete, err := s.incompleteOutputs(ctx, a, r.Parts, r.Hash)
-	if err != nil {
-		return siteapi.Answer{}, err
-	}
-	answer, err := s.propose(ctx, a, &command.FailAttempt{
-		Job: a.Job, Epoch: a.Epoch, Site: a.Site, Class: string(r.Class), Message: command.Clip(r.Message, maxMessage),
-		Facts: facts(
-			r.Facts,
-		), Fragment: fragment(r.Fragment), RetryAfterSeconds: retryDelay(a.Epoch), Incomplete: incomplete,
-		MayResume: r.Elsewhere && r.Class == definition.ClassLost,
-	})
-	if err == nil {
-		s.discardLeftovers(ctx, a)
-	}
-	return answer, err
+	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
+		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
+			return &command.FailAttempt{
+				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
+				Class: command.Clip(string(r.Class), maxText), Message: command.Clip(r.Message, maxMessage),
+				Facts: f, Fragment: signed, Incomplete: incomplete,
+				RetryAfterSeconds: retryDelay(a.Epoch), MayResume: r.Elsewhere && r.Class == definition.ClassLost,
+			}
+		})
 }
 
 // retryDelay is 5 s after the first attempt, doubled with each further one, at most 5 min.
@@ -75,20 +70,71 @@ func retryDelay(epoch uint64) (seconds int64) { return min(int64(5)<<min(epoch-1
 
 // Close ends a cancelled attempt with its last facts.
 func (s *Service) Close(ctx context.Context, a Attempt, r siteapi.CloseRequest) (siteapi.Answer, error) {
-	if err := s.checkLogs(a, r.Facts); err != nil {
-		return siteapi.Answer{}, err
-	}
-	incomplete, err := s.incompleteOutputs(ctx, a, r.Parts, r.Hash)
-	if err != nil {
-		return siteapi.Answer{}, err
-	}
-	answer, err := s.propose(ctx, a, &command.CloseAttempt{
-		Job: a.Job, Epoch: a.Epoch, Site: a.Site, Facts: facts(r.Facts), Fragment: fragment(r.Fragment), Incomplete: incomplete,
+	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
+		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
+			return &command.CloseAttempt{
+				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Facts: f, Fragment: signed, Incomplete: incomplete,
+			}
+		})
+}
+
+// ending is what a fail or close report has besides its cause.
+type ending struct {
+	parts    int
+	hash     string
+	facts    siteapi.Facts
+	fragment *siteapi.Fragment
+}
+
+// leaveOut adds a note about a part of the report that is not stored. It comes first, because only the first notes are
+// kept.
+func (e *ending) leaveOut(what string, why error) {
+	e.facts.Notes = slices.Insert(e.facts.Notes, 0, fmt.Sprintf("%s not stored: %v", what, why))
+}
+
+// end ends an attempt that did not complete, with the command that newCommand makes. It leaves out what cannot be
+// stored, because a refusal would leave the job without an end.
+func (s *Service) end(
+	ctx context.Context, a Attempt, e ending,
+	newCommand func(*command.Facts, *command.Fragment, *command.Manifest) proto.Message,
+) (siteapi.Answer, error) {
+	e.facts.Logs = slices.DeleteFunc(e.facts.Logs, func(l siteapi.Log) bool {
+		err := s.checkLogs(a, siteapi.Facts{Logs: []siteapi.Log{l}})
+		if err != nil {
+			e.leaveOut("a log is", err)
+			e.fragment = nil // it names the log, and would not match the record
+		}
+		return err != nil
 	})
+
+	incomplete, err := s.incompleteOutputs(ctx, a, e.parts, e.hash)
+	if isRefusal(err) {
+		incomplete = nil
+		e.leaveOut("the outputs are", err)
+	} else if err != nil {
+		return siteapi.Answer{}, err
+	}
+
+	answer, err := s.propose(ctx, a, newCommand(facts(e.facts), fragment(e.fragment), incomplete))
+	if isRefusal(err) && e.fragment != nil {
+		e.leaveOut("the site's signed record is", err)
+		answer, err = s.propose(ctx, a, newCommand(facts(e.facts), nil, incomplete))
+	}
+	if isRefusal(err) {
+		e.facts.Logs = nil
+		e.leaveOut("outputs and logs are", err)
+		answer, err = s.propose(ctx, a, newCommand(facts(e.facts), nil, nil))
+	}
 	if err == nil {
 		s.discardLeftovers(ctx, a)
 	}
 	return answer, err
+}
+
+// isRefusal reports whether an error is caused by the content of a report, so that the same report would fail again.
+func isRefusal(err error) bool {
+	return errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrIncomplete) ||
+		errors.Is(err, command.ErrTooLarge) || errors.Is(err, definitions.ErrNotFound)
 }
 
 // discardLeftovers drops what only an open attempt needs. What remains after an error is removed by housekeeping.

@@ -227,7 +227,7 @@ func (a *attemptFolder) openFile(rel string, l Lease, exclusive bool) (*upload, 
 	}
 
 	if l.MaxFiles > 0 && len(a.files) >= l.MaxFiles {
-		return nil, nil, fmt.Errorf("%d files: %w", len(a.files), ErrLimit)
+		return nil, nil, fmt.Errorf("%d files: %w", len(a.files), errLeaseLimit)
 	}
 	f, err := a.root.OpenFile(rel, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -245,7 +245,7 @@ func (a *attemptFolder) mkdir(rel string, l Lease) error {
 		return err
 	}
 	if l.MaxFiles > 0 && a.dirs >= l.MaxFiles {
-		return fmt.Errorf("%d directories: %w", a.dirs, ErrLimit)
+		return fmt.Errorf("%d directories: %w", a.dirs, errLeaseLimit)
 	}
 	if err := a.root.Mkdir(rel, 0o700); err != nil {
 		return err

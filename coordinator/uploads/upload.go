@@ -117,11 +117,11 @@ func (u *upload) countGrowth(a *attemptFolder, l Lease, end int64) error {
 		return nil
 	}
 	if l.MaxFileBytes > 0 && end > l.MaxFileBytes {
-		return fmt.Errorf("the file has %d bytes, the limit is %d: %w", end, l.MaxFileBytes, ErrLimit)
+		return fmt.Errorf("the file has %d bytes, the limit is %d: %w", end, l.MaxFileBytes, errLeaseLimit)
 	}
 	if total := a.bytes.Add(more); l.MaxBytes > 0 && total > l.MaxBytes {
 		a.bytes.Add(-more)
-		return fmt.Errorf("all files have %d bytes, the limit is %d: %w", total, l.MaxBytes, ErrLimit)
+		return fmt.Errorf("all files have %d bytes, the limit is %d: %w", total, l.MaxBytes, errLeaseLimit)
 	}
 	u.size.Store(end)
 	return nil

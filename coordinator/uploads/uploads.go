@@ -30,6 +30,7 @@ import (
 	"consort/coordinator/content"
 	"consort/shared/atomicfile"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 )
 
 var (
@@ -40,6 +41,8 @@ var (
 	ErrSealed = errors.New("the attempt's files are sealed")
 	// ErrLimit is returned for an upload that exceeds a limit of its lease or of the server.
 	ErrLimit = errors.New("upload limit reached")
+	// errLeaseLimit is ErrLimit for a limit of the lease, which stays the same at each try.
+	errLeaseLimit = fmt.Errorf("%w: %s", ErrLimit, siteapi.SFTPOverLimit)
 )
 
 // Lease has the limits for the uploads of an attempt. Zero is no limit.

@@ -82,6 +82,14 @@ const (
 	LogProvenance  = "provenance"
 )
 
+// If a proxy refuses the body of a request about an attempt as too large, the agent stores it in pieces, each like a
+// log with the name LogPiece. Then it sends the request with the Content-Encoding EncodingPieces, and with the JSON
+// list of the StoredLog of all pieces as its body. A poll that is too large is sent with the Content-Encoding gzip.
+const (
+	LogPiece       = "piece"
+	EncodingPieces = "consort-pieces"
+)
+
 // Log is one stored log.
 type Log struct {
 	Name     string `json:"name"` // stdout, stderr or LogProvenance

@@ -27,6 +27,7 @@ import (
 const (
 	maxMessage = 1 << 20  // bytes of most messages
 	maxSeal    = 64 << 20 // bytes of a request to seal: 100,000 files with long paths
+	maxEnd     = 16 << 20 // bytes of a fail or close report, which is shortened instead of refused
 	maxPoll    = 16 << 20 // bytes of a poll: a journal of 100,000 attempts
 )
 
@@ -112,7 +113,7 @@ func (h *Handlers) poll(c *fiber.Ctx) error {
 		return err
 	}
 	var r siteapi.PollRequest
-	if err := request.JSON(c, maxPoll, &r); err != nil {
+	if err := readPoll(c, &r); err != nil {
 		return err
 	}
 	if err := sites.CheckProtocol(r.Protocol); err != nil {
@@ -153,7 +154,7 @@ func handleMessage[M, A any](
 		return err
 	}
 	var m M
-	if err := request.JSON(c, limit, &m); err != nil {
+	if err := h.readMessage(c, a, limit, &m); err != nil {
 		return err
 	}
 	answer, err := do(request.Context(c), a, m)
@@ -176,9 +177,9 @@ func (h *Handlers) seal(c *fiber.Ctx) error { return handleMessage(h, c, maxSeal
 func (h *Handlers) manifest(c *fiber.Ctx) error {
 	return handleMessage(h, c, maxMessage, h.Attempts.StageManifest)
 }
-func (h *Handlers) fail(c *fiber.Ctx) error { return handleMessage(h, c, maxMessage, h.Attempts.Fail) }
+func (h *Handlers) fail(c *fiber.Ctx) error { return handleMessage(h, c, maxEnd, h.Attempts.Fail) }
 func (h *Handlers) close(c *fiber.Ctx) error {
-	return handleMessage(h, c, maxMessage, h.Attempts.Close)
+	return handleMessage(h, c, maxEnd, h.Attempts.Close)
 }
 
 func (h *Handlers) commit(c *fiber.Ctx) error {
@@ -223,10 +224,11 @@ func (h *Handlers) storeLog(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	body, err := request.Body(c, siteapi.MaxLog)
+	body, err := h.openBody(c, a, siteapi.MaxLog)
 	if err != nil {
 		return err
 	}
+	defer body.Close()
 	stored, err := h.Attempts.StoreLog(request.Context(c), a, strings.Clone(c.Params("stream")), body)
 	if err != nil {
 		return err
