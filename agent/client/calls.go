@@ -21,7 +21,7 @@ func (c *Client) Poll(ctx context.Context, poll *siteapi.PollRequest) (*siteapi.
 		return nil, err
 	}
 	var answer siteapi.PollResponse
-	if err := c.call(ctx, r, &answer); err != nil {
+	if err := c.callCompressed(ctx, r, &answer); err != nil {
 		return nil, err
 	}
 	return &answer, nil
@@ -29,8 +29,12 @@ func (c *Client) Poll(ctx context.Context, poll *siteapi.PollRequest) (*siteapi.
 
 // Confirm confirms leases that are in the journal now, and returns those that the site keeps.
 func (c *Client) Confirm(ctx context.Context, message siteapi.ConfirmRequest) ([]Ref, error) {
+	r, err := jsonRequest(siteapi.ConfirmPath, message, smallTimeout)
+	if err != nil {
+		return nil, err
+	}
 	var answer siteapi.ConfirmResponse
-	err := c.postTo(ctx, siteapi.ConfirmPath, message, smallTimeout, &answer)
+	err = c.repeatCall(ctx, r, &answer)
 	return answer.Confirmed, err
 }
 
@@ -45,7 +49,7 @@ func (c *Client) Return(ctx context.Context, ref Ref, why siteapi.ReturnRequest)
 func (c *Client) Secrets(ctx context.Context, ref Ref) ([]siteapi.Parameter, error) {
 	r := &request{method: http.MethodGet, path: path(ref, "secrets"), timeout: smallTimeout}
 	var answer siteapi.Secrets
-	err := c.repeat(ctx, r.path, func(ctx context.Context) error { return c.call(ctx, r, &answer) })
+	err := c.repeatCall(ctx, r, &answer)
 	return answer.Parameters, err
 }
 
@@ -111,18 +115,21 @@ func (c *Client) CloseAttempt(ctx context.Context, ref Ref, end siteapi.CloseReq
 func (c *Client) PutLog(
 	ctx context.Context, ref Ref, stream string, size, fullSize int64, open func() (io.ReadCloser, error),
 ) (siteapi.StoredLog, error) {
-	r := &request{
-		method: http.MethodPut, path: path(ref, "logs/"+stream), contentType: "application/octet-stream",
-		query: url.Values{"full_size": {strconv.FormatInt(fullSize, 10)}},
-		body: func() (io.ReadCloser, int64, error) {
-			body, err := open()
-			return body, size, err
-		},
+	r := logRequest(ref, stream, size, func() (io.ReadCloser, int64, error) {
+		body, err := open()
+		return body, size, err
+	})
+	r.query = url.Values{"full_size": {strconv.FormatInt(fullSize, 10)}}
+	var answer siteapi.StoredLog
+	err := c.deliver(ctx, ref, r, &answer)
+	return answer, err
+}
+
+func logRequest(ref Ref, name string, size int64, body func() (io.ReadCloser, int64, error)) *request {
+	return &request{
+		method: http.MethodPut, path: path(ref, "logs/"+name), contentType: "application/octet-stream", body: body,
 		timeout: smallTimeout + time.Duration(size/slowestLink)*time.Second,
 	}
-	var answer siteapi.StoredLog
-	err := c.repeat(ctx, r.path, func(ctx context.Context) error { return c.call(ctx, r, &answer) })
-	return answer, err
 }
 
 // LiveLog sends a part of a growing log once.
@@ -135,19 +142,23 @@ func (c *Client) LiveLog(
 	}
 	var answer siteapi.LiveLogAnswer
 	err := c.call(ctx, r, &answer)
+	if isTooLargeForProxy(err) && len(chunk) > smallestPiece { // the answer names the offset of the rest
+		return c.LiveLog(ctx, ref, stream, offset, chunk[:smallestPiece])
+	}
 	return answer, err
 }
 
 // post sends a message about an attempt until it is answered.
 func (c *Client) post(ctx context.Context, ref Ref, verb string, message any, timeout time.Duration, answer any) error {
-	return c.postTo(ctx, path(ref, verb), message, timeout, answer)
-}
-
-func (c *Client) postTo(ctx context.Context, path string, message any, timeout time.Duration, answer any) error {
-	r, err := jsonRequest(path, message, timeout)
+	r, err := jsonRequest(path(ref, verb), message, timeout)
 	if err != nil {
 		return err
 	}
+	return c.deliver(ctx, ref, r, answer)
+}
+
+// repeatCall sends a request until it is answered.
+func (c *Client) repeatCall(ctx context.Context, r *request, answer any) error {
 	return c.repeat(ctx, r.path, func(ctx context.Context) error { return c.call(ctx, r, answer) })
 }
 

@@ -166,8 +166,12 @@ func jsonRequest(path string, message any, timeout time.Duration) (*request, err
 // cannot be made, or ctx ends.
 func (c *Client) repeat(ctx context.Context, what string, try func(ctx context.Context) error) error {
 	pause := retry.Backoff{Max: 30 * time.Second} // like the pause between polls, so that results do not wait longer
+	observe := retry.Observe(ctx)
+	defer observe(nil)
+	var blocked blockade
 	for tries := 1; ; tries++ {
 		err := try(ctx)
+		blocked.check(err, c.Silence())
 		var local *localError
 		switch {
 		case err == nil:
@@ -179,6 +183,7 @@ func (c *Client) repeat(ctx context.Context, what string, try func(ctx context.C
 		}
 
 		c.cfg.Logger.Warn("a call to the coordinators failed; trying again", "call", what, "error", err)
+		observe(err)
 		if err := pause.Wait(ctx, RetryAfter(err)); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}

@@ -19,10 +19,16 @@ type Error struct {
 	Code       string        // of package siteapi; empty: not the answer of a coordinator, but for example of a proxy
 	Message    string        // for people
 	RetryAfter time.Duration // 0: the server did not request a pause
+
+	blocked bool // see blockade
 }
 
 // Error names the server and its answer.
 func (e *Error) Error() string {
+	if isTooLargeForProxy(e) {
+		return fmt.Sprintf("a proxy at %s refuses the request as too large (413); its operator must allow larger bodies",
+			e.Server)
+	}
 	if e.Code == "" {
 		return fmt.Sprintf("%s answered %d %s, but not as a coordinator; is there a proxy?",
 			e.Server, e.Status, http.StatusText(e.Status))
@@ -47,7 +53,18 @@ func IsNotTrusted(err error) bool {
 		(e.Code == siteapi.CodeRevoked || e.Code == siteapi.CodeRefused && e.Status == http.StatusUnauthorized)
 }
 
-// IsFinal reports whether a coordinator refused the message for good, so that repeating it is useless.
+// IsNotCancelled reports whether a close was refused because the job has not ended, as after a restore from a backup.
+func IsNotCancelled(err error) bool { return hasCode(err, "illegal-phase") }
+
+// IsTooLarge reports whether a coordinator or a proxy refused the size of a request.
+func IsTooLarge(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Status == http.StatusRequestEntityTooLarge
+}
+
+func isTooLargeForProxy(err error) bool { return IsTooLarge(err) && !hasCode(err, "too-large") }
+
+// IsFinal reports whether a coordinator or a proxy refused the message for good, so that repeating it is useless.
 func IsFinal(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.isFinal()
@@ -58,18 +75,54 @@ func hasCode(err error, code string) bool {
 	return errors.As(err, &e) && e.Code == code
 }
 
-// isFinal is true only for responses of a coordinator that will not change. A revoked site can be enrolled again and
+// isFinal is true only for responses that will not change. A revoked site can be enrolled again and
 // an old agent can be upgraded while results wait, so these errors are not final.
 func (e *Error) isFinal() bool {
+	if e.blocked || e.Status == http.StatusRequestEntityTooLarge {
+		return true
+	}
 	switch e.Code {
 	case "", siteapi.CodeRevoked, siteapi.CodeProtocol, siteapi.CodeBusy, siteapi.CodeUnknown:
 		return false
 	}
+	return e.hasFinalStatus()
+}
+
+func (e *Error) hasFinalStatus() bool {
 	switch e.Status {
 	case http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests:
 		return false
 	}
 	return e.Status < 500
+}
+
+// A proxy blocks a request if it has refused it for minBlockade, and blockadeProofs times after it let another pass.
+const (
+	minBlockade    = time.Minute
+	blockadeProofs = 3
+)
+
+// blockade tells a proxy that refuses one request for good, as a web application firewall does, from one that refuses
+// all requests until its operator has repaired it. Results must outlast the second kind.
+type blockade struct {
+	first, last time.Time // of the refusals in a row
+	proofs      int
+}
+
+// check takes the error of each try, and makes it final if the request is blocked. silence is as Client.Silence.
+func (b *blockade) check(err error, silence time.Duration) {
+	var e *Error
+	if !errors.As(err, &e) || e.Code != "" || !e.hasFinalStatus() {
+		*b = blockade{}
+		return
+	}
+	if b.first.IsZero() {
+		b.first = time.Now()
+	} else if silence < time.Since(b.last) {
+		b.proofs++
+		e.blocked = b.proofs >= blockadeProofs && time.Since(b.first) >= minBlockade
+	}
+	b.last = time.Now()
 }
 
 // needsAdministrator reports whether an administrator must act before a call can succeed. Such calls are repeated

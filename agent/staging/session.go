@@ -140,6 +140,8 @@ func fromServer(err error) error {
 		return ErrNoLease
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: permission denied", ErrRefused)
+	case errors.As(err, &status) && strings.Contains(status.Error(), siteapi.SFTPOverLimit):
+		return fmt.Errorf("%w: %s", ErrOverLimit, status.Error())
 	case errors.As(err, &status) &&
 		status.FxCode() != sftp.ErrSSHFxConnectionLost && status.FxCode() != sftp.ErrSSHFxNoConnection:
 		return fmt.Errorf("%w: %s", ErrRefused, status.Error())

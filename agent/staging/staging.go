@@ -6,7 +6,10 @@
 // coordinators over HTTPS.
 package staging
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 var (
 	// ErrChanged means that an output is not the same file as when the outputs were listed. Sending it again is useless.
@@ -17,6 +20,8 @@ var (
 	// ErrRefused means that the coordinator refused a request, for example because of a limit, a full disk or a seal.
 	// The error has the coordinator's message. Reconnecting does not help, but the caller can try again later.
 	ErrRefused = errors.New("refused by the coordinator")
+	// ErrOverLimit is the kind of ErrRefused for outputs with too many files, folders or bytes. Trying again is useless.
+	ErrOverLimit = fmt.Errorf("%w for good", ErrRefused)
 	// ErrMoved means that the upload has reached another coordinator than before. That one needs all files.
 	ErrMoved = errors.New("another coordinator receives the outputs now")
 	// ErrHostKey means that the server does not have the host key that was pinned at enrolment. Nothing was sent.

@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sync/errgroup"
+
+	"consort/shared/retry"
 )
 
 // Config configures an Uploader. Durations and numbers that are zero have the default value.
@@ -126,6 +128,9 @@ type Upload struct {
 // the error also has the last connection error.
 func (u *Uploader) Push(ctx context.Context, up Upload) ([]ManifestFile, error) {
 	p := &push{Upload: up, u: u, done: make([]atomic.Pointer[ManifestFile], len(up.Files))}
+	observe := retry.Observe(ctx)
+	defer observe(nil)
+	p.progressed = func() { observe(nil) }
 	for wait := u.cfg.MinBackoff; ; wait = min(2*wait, u.cfg.MaxBackoff) {
 		before := p.acked.Load()
 		err := p.sendRest(ctx)
@@ -138,6 +143,7 @@ func (u *Uploader) Push(ctx context.Context, up Upload) ([]ManifestFile, error) 
 		if p.acked.Load() > before {
 			wait = u.cfg.MinBackoff
 		}
+		observe(err)
 		delay := wait/2 + rand.N(wait/2+1)
 		u.cfg.Logger.WarnContext(ctx, "upload interrupted; reconnecting",
 			"job", up.Job, "epoch", up.Epoch, "again_in", delay, "error", err)
@@ -165,6 +171,8 @@ type push struct {
 	u     *Uploader
 	done  []atomic.Pointer[ManifestFile]
 	acked atomic.Int64 // bytes, to detect whether a connection made progress
+
+	progressed func() // tells the observer of the retries
 }
 
 func (p *push) manifest() []ManifestFile {
@@ -182,6 +190,7 @@ func (p *push) remote(rel string) string {
 // countAccepted counts newly sent bytes that were acknowledged.
 func (p *push) countAccepted(n int64) {
 	p.acked.Add(n)
+	p.progressed()
 	if p.Accepted != nil {
 		p.Accepted()
 	}
