@@ -25,6 +25,9 @@ const (
 	// attemptsPerSlot limits the attempts at this site, for each slot. Attempts count that wait for slow inputs, and
 	// those whose results are not uploaded yet. So a site without a network connection does not fill its disk.
 	attemptsPerSlot = 4
+	// maxServerWaits is how many attempts that wait for the server of an input do not count towards attemptsPerSlot.
+	// Without a limit, a site would take all jobs of a long queue, and send their requests to an overloaded server.
+	maxServerWaits = 100
 )
 
 // lastPollTimeout limits the last poll of an agent that stops.
@@ -201,7 +204,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 // freeCapacity returns the slots, cores, GPUs and memory that no attempt uses.
 func (a *Agent) freeCapacity() siteapi.Capacity {
 	total := a.totalCapacity()
-	free, unfinished := total, 0
+	free, unfinished, waiting := total, 0, 0
 	for _, at := range a.allAttempts() {
 		occupies, done := at.SlotUse()
 		if !done {
@@ -209,8 +212,11 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 		}
 		if occupies {
 			free = free.Minus(at.Resources().Total())
+		} else if at.WaitsForServer() {
+			waiting++
 		}
 	}
+	unfinished -= min(waiting, maxServerWaits)
 	free.Slots = max(0, min(free.Slots, attemptsPerSlot*total.Slots-unfinished))
 	return free
 }

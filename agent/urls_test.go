@@ -83,7 +83,12 @@ func TestInputByURLFails(t *testing.T) {
 				fmt.Fprint(rw, strings.Repeat("x", 100))
 			case "/pub/none":
 				rw.WriteHeader(http.StatusNotFound)
+			case "/pub/private.fits":
+				http.Redirect(rw, r, "/pub/login?next=key", http.StatusFound)
+			case "/pub/login":
+				fmt.Fprint(rw, "<html>")
 			case "/pub/down":
+				rw.Header().Set("Retry-After", "7200")
 				rw.WriteHeader(http.StatusServiceUnavailable)
 			case "/pub/away":
 				http.Redirect(rw, r, "/private/x", http.StatusFound)
@@ -95,9 +100,11 @@ func TestInputByURLFails(t *testing.T) {
 	for path, c := range map[string]struct{ class, words string }{
 		"/pub/site":  {"site-config", "limit is 10"},
 		"/pub/none":  {"user", "/pub/none?sig=: there is no public file at this URL: the server answers 404"},
-		"/pub/down":  {"transfer", "503"},
+		"/pub/down":  {"transfer", "503 Service Unavailable, and asks to wait for 2h"},
 		"/pub/away":  {"site-config", "/private/x"},
 		"/private/x": {"site-config", "does not match any allowed URL"},
+
+		"/pub/private.fits": {"user", "redirects to " + url + "/pub/login, which is a web page"},
 	} {
 		ref := w.c.Queue(fetching(w, url+path+"?sig=key"))
 		j := w.c.WaitPhase(ref, "ERROR")
@@ -156,5 +163,30 @@ func TestSlowInputsTakeNoSlot(t *testing.T) {
 	w.c.WaitPhase(first, "COMPLETED")
 	if got := string(w.c.Output(first, "answer.txt")); got != "12done\n" {
 		t.Errorf("it ran before there was a slot: %q", got)
+	}
+}
+
+// TestBusyArchive: a job waits for a server without a slot, as long as the server asks, and says so.
+func TestBusyArchive(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.cfg.Batch.Slots = 1
+	var isReady atomic.Bool
+	url := archive(t, w, "[fetch]\nurls = [\"URL/\"]\n", func(rw http.ResponseWriter, r *http.Request) {
+		if !isReady.Load() {
+			rw.Header().Set("Retry-After", "1")
+			rw.WriteHeader(http.StatusTooManyRequests)
+			return
+		}
+		fmt.Fprint(rw, "at last")
+	})
+	w.start()
+	ref := w.c.Queue(fetching(w, url+"/x"))
+	w.c.Wait(ref, "the reason", func(j agenttest.Job) bool { return strings.Contains(j.Facts.Reason, "429 Too Many") })
+	w.waitPoll("the slot", func(p siteapi.PollRequest) bool { return len(p.Attempts) == 1 && p.Free.Slots == 1 })
+	isReady.Store(true)
+	w.c.WaitPhase(ref, "COMPLETED")
+	if got := string(w.c.Output(ref, "answer.txt")); got != "at last" {
+		t.Errorf("the code read %q, want the answer after the wait", got)
 	}
 }

@@ -86,10 +86,11 @@ type Fault int
 
 // The faults.
 const (
-	None       Fault = iota
-	Refuse           // 503 busy; the request has no effect
-	LoseAnswer       // the request is handled, but the connection is closed before the answer
-	Cut              // the connection is closed; the request has no effect
+	None          Fault = iota
+	Refuse              // 503 busy; the request has no effect
+	LoseAnswer          // the request is handled, but the connection is closed before the answer
+	RefuseForGood       // answer 400
+	Cut                 // the connection is closed; the request has no effect
 )
 
 // Coordinator is a running coordinator.
@@ -354,6 +355,8 @@ func (c *Coordinator) withFaults(next http.Handler) http.Handler {
 		switch what {
 		case Refuse:
 			refuse(w, http.StatusServiceUnavailable, siteapi.CodeBusy, "as the test wants")
+		case RefuseForGood:
+			refuse(w, http.StatusBadRequest, siteapi.CodeInvalid, "as the test wants")
 		case Cut:
 			panic(http.ErrAbortHandler)
 		case LoseAnswer:

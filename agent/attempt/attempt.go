@@ -17,6 +17,7 @@
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them
 //   - finish.go, cancel.go: the last message about the attempt
 //   - contact.go, stall.go: no coordinator answers, or none accepts the outputs
+//   - waiting.go, refusal.go: errors that last become the job's reason; what is refused for good is left out
 //   - lostjournal.go: an agent without its journal finds its jobs again
 package attempt
 
@@ -28,6 +29,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"consort/agent/batch"
@@ -75,6 +77,9 @@ type Attempt struct {
 	slot     slot
 	noSpace  bool // see WaitsForDisk
 
+	waits          waits
+	awaitedServers atomic.Int32 // see WaitsForServer
+
 	// Used by the goroutine of Run only.
 	recovered       bool       // an earlier process may have done more than is in the journal
 	unanswered      bool       // the last submit had no answer
@@ -84,7 +89,10 @@ type Attempt struct {
 	awayNode        string     // could not complete the last upload
 	uploadStall     stallMeter
 	slow            slowState
-	incompleteTries int // how often sendIncompleteOutputs has failed
+	incompleteTries int  // how often sendIncompleteOutputs has failed
+	logTries        int  // see storeLogsIfPossible
+	reportsBare     bool // the end is reported without outputs and logs; see handleRefusal
+	resends         int  // see maxResends
 
 	wake      chan struct{} // a value after a change of the batch job, or a new order
 	watched   chan struct{} // a value when a user follows the logs
@@ -243,7 +251,10 @@ func (a *Attempt) wakeUp() {
 // journal cannot be written any more. The attempt then stays in the journal as it is.
 func (a *Attempt) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
+	defer a.waits.wg.Wait()
 	defer cancel()
+	ctx = a.observeWaits(ctx, a.rt.Client.Report)
+	observe := retry.Observe(ctx)
 
 	var pause retry.Backoff
 	for {
@@ -259,7 +270,10 @@ func (a *Attempt) Run(ctx context.Context) error {
 		}
 
 		if err = a.handleStepError(stage, err); err == nil {
-			pause.Reset()
+			if !a.isResending() {
+				pause.Reset()
+				observe(nil)
+			}
 			continue
 		}
 		if errors.Is(err, wal.ErrBroken) {
@@ -267,10 +281,18 @@ func (a *Attempt) Run(ctx context.Context) error {
 		}
 
 		a.logger.Warn("cannot complete a step of the attempt; trying again", "stage", stage, "error", err)
+		observe(err)
 		if err := a.waitForRetry(ctx, &pause); err != nil {
 			return err
 		}
 	}
+}
+
+// isResending reports whether outputs are sent again that the coordinators did not have. Then a step that succeeds is
+// no progress yet.
+func (a *Attempt) isResending() bool {
+	stage := a.stage()
+	return a.resends > 0 && (stage == journal.Sealed || stage == journal.Committing)
 }
 
 // waitForRetry waits before a step is repeated. A new order ends the wait.
@@ -397,13 +419,14 @@ func (a *Attempt) saveCancelling(noReport bool) error {
 func (a *Attempt) handleFailure(err error) error {
 	var failure *Failure
 	switch {
-	case client.IsIncomplete(err):
+	case client.IsIncomplete(err) && a.resends < maxResends:
+		a.resends++
 		// The coordinators do not have all files, for example after the loss of a node. Upload them again, after a
 		// pause.
 		return errors.Join(err, a.save(journal.Uploading, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil }))
 	case errors.As(err, &failure):
-	case client.IsFinal(err):
-		failure = failf(definition.ClassTransfer, "the coordinators refused the attempt's results: %v", err)
+	case client.IsFinal(err), isLastingRefusal(err):
+		failure = failf(definition.ClassTransfer, "the results of the job were refused: %v", err)
 	default:
 		return err
 	}

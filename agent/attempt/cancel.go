@@ -3,7 +3,9 @@ package attempt
 import (
 	"context"
 
+	"consort/agent/client"
 	"consort/agent/journal"
+	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -62,7 +64,14 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 		}
 	}
 
-	if _, err := a.rt.Client.CloseAttempt(ctx, a.Ref(), message); err != nil {
+	_, err = a.rt.Client.CloseAttempt(ctx, a.Ref(), message)
+	if client.IsNotCancelled(err) {
+		_, err = a.rt.Client.Fail(ctx, a.Ref(), siteapi.FailRequest{
+			Class: definition.ClassLost, Parts: message.Parts, Hash: message.Hash, Facts: message.Facts,
+			Message: "site " + a.rt.Site + " stopped the job at a request that the coordinators do not know any more",
+		})
+	}
+	if err != nil {
 		return a.handleRefusal(ctx, journal.Cancelling, err)
 	}
 	return a.save(journal.Closed, a.rt.Journal.PutUnsynced, nil)
@@ -70,7 +79,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 
 func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
 	defer a.reportSlowUpload(ctx)()
-	logs, err := a.storeLogs(ctx)
+	logs, err := a.storeLogsIfPossible(ctx)
 	if err != nil {
 		return siteapi.CloseRequest{}, err
 	}

@@ -2,6 +2,7 @@ package attempt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,9 +113,9 @@ func fetchContent(
 		return c.Content(ctx, ref, sha256, w, offset)
 	})
 	var refused *client.Error
-	if errors.As(err, &refused) && client.IsFinal(err) && !client.IsStale(err) {
+	if errors.As(err, &refused) && isRefusal(err) {
 		return failf(definition.ClassTransfer, "the coordinators refused to send the content %s: %s",
-			sha256, refused.Message)
+			sha256, cmp.Or(refused.Message, refused.Error()))
 	}
 	return err
 }

@@ -3,9 +3,17 @@ package attempt
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
 
 	"consort/agent/staging"
 	"consort/shared/definition"
+	"consort/shared/prov"
+	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // fetchLimits limits the download of an input by its URL.
@@ -22,10 +30,15 @@ func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
 	return l
 }
 
-// download fetches an input by its URL into the cache, and adds its hash, size and protocol to its transfer.
+// download fetches an input by its URL into the cache. It adds hash, size and protocol to the input's transfer, and
+// sets the name that its source gives it.
 func (a *Attempt) download(ctx context.Context, in *input) error {
 	limits := fetchLimitsOf(in.def, in.permission)
-	got, err := a.rt.Cache.Download(ctx, a.rt.Downloader, in.URL, limits.Rules)
+	var got staging.Download
+	err := a.retryDownload(ctx, in.Name, func() (err error) {
+		got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, in.URL, limits.Rules)
+		return err
+	})
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -35,7 +48,109 @@ func (a *Attempt) download(ctx context.Context, in *input) error {
 		return failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
 	}
 	in.transfer.SHA256, in.transfer.Bytes, in.transfer.Protocol = got.SHA256, got.Size, got.Scheme
-	return nil
+	in.sourceName = got.Name
+	return a.checkPage(ctx, in, got)
+}
+
+const (
+	// maxDownloadWait is how long a download is tried again after its first error.
+	maxDownloadWait = time.Hour
+	// maxMismatches is how often a file is fetched that does not have the size or digest that its server names.
+	maxMismatches = 3
+	// longTry is the time after which a try counts as a download again, and not as a part of the wait.
+	longTry = 30 * time.Second
+)
+
+// retryDownload calls try until it succeeds, fails for good, or maxDownloadWait is over.
+func (a *Attempt) retryDownload(ctx context.Context, input string, try func() error) error {
+	observe := retry.Observe(ctx)
+	defer observe(nil)
+	pause := retry.Backoff{First: time.Second, Max: 2 * time.Minute}
+	var end time.Time
+
+	for tries, mismatches := 1, 0; ; tries++ {
+		running := time.AfterFunc(longTry, func() { observe(nil) })
+		err := try()
+		running.Stop()
+		if errors.Is(err, staging.ErrMismatch) {
+			if mismatches++; mismatches == maxMismatches {
+				return err
+			}
+		} else if !staging.IsTransient(err) || ctx.Err() != nil {
+			return err
+		}
+
+		if end.IsZero() {
+			end = time.Now().Add(maxDownloadWait)
+			a.awaitedServers.Add(1)
+			defer a.awaitedServers.Add(-1)
+			a.rt.SlotFreed() // if the slot was released before, the site can now take one more job
+		}
+		left, asked := time.Until(end), staging.RetryAfter(err)
+		switch {
+		case left <= 0:
+			return fmt.Errorf("%w; tried %d times in an hour", err, tries)
+		case asked > left:
+			return fmt.Errorf("%w, and asks to wait for %v; a site waits at most an hour", err, asked)
+		}
+
+		a.logger.Warn("cannot fetch an input; trying again", "input", input, "error", err)
+		observe(expectedWait(fmt.Sprintf("waits for input %s, and tries again until %s UTC: %v",
+			input, end.UTC().Format("15:04"), err)))
+		if err := retry.Sleep(ctx, max(min(pause.Next(), left), asked)); err != nil {
+			return err
+		}
+	}
+}
+
+// WaitsForServer reports whether the download of an input has failed and is being tried again.
+func (a *Attempt) WaitsForServer() bool { return a.awaitedServers.Load() > 0 }
+
+// checkPage returns a Failure if a download is a web page in place of data.
+func (a *Attempt) checkPage(ctx context.Context, in *input, got staging.Download) error {
+	if got.Page == staging.NoPage {
+		return nil
+	}
+	bundle, err := a.loadDefinition(ctx)
+	if err != nil {
+		return err
+	}
+	return a.pageFailure(in, got, bundle.Definition.Format)
+}
+
+func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error {
+	asked, err := siteapi.ParseURL(in.URL)
+	if err != nil {
+		return err
+	}
+	name, isLogin := path.Base(asked.Path), got.Page == staging.LoginPage
+	isMeant := isHTMLName(name) || isHTMLName(in.def.File) || got.Target == "" && isHTMLName(got.Name) ||
+		slices.ContainsFunc(in.def.ContentType, func(t string) bool { return strings.Contains(t, "html") })
+	// A published definition that names no type may be one that reads pages.
+	mayBeMeant := format < 2 && len(in.def.ContentType) == 0 && !in.def.Unpack && path.Ext(got.Name) == "" &&
+		got.Target == "" && !isLogin
+
+	switch {
+	case isMeant && (got.Target == "" || !isLogin):
+		return nil
+	case mayBeMeant:
+		a.notef("input %s is a web page; if you expected data, check its URL", in.Name)
+		return nil
+	}
+
+	what := "is a web page"
+	if isLogin {
+		what = "is a login page"
+	}
+	if got.Target != "" {
+		what = "redirects to " + got.Target + ", which " + what
+	}
+	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or upload the "+
+		"file if it needs a login", in.Name, prov.PublicURL(in.URL), what)
+}
+
+func isHTMLName(name string) bool {
+	return slices.Contains([]string{".html", ".htm", ".xhtml", ".shtml"}, strings.ToLower(path.Ext(name)))
 }
 
 // downloadClass returns the class of a failed download: the site's policy, the user's URL or the transfer.

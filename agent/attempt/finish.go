@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
-	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
 
@@ -106,7 +103,7 @@ func (a *Attempt) reportFailure(ctx context.Context) error {
 
 func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) {
 	defer a.reportSlowUpload(ctx)()
-	logs, err := a.storeLogs(ctx)
+	logs, err := a.storeLogsIfPossible(ctx)
 	if err != nil {
 		return siteapi.FailRequest{}, err
 	}
@@ -140,23 +137,6 @@ func (a *Attempt) failure() *Failure {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.data.Failure
-}
-
-// handleRefusal handles a last message that the coordinators refuse. If they do not have all of its files, the files
-// are sent again and the message is made anew. Otherwise the same message is repeated from time to time, until the
-// coordinators accept it or forget the attempt.
-func (a *Attempt) handleRefusal(ctx context.Context, stage journal.Stage, err error) error {
-	if client.IsIncomplete(err) {
-		a.incompleteTries++
-		return errors.Join(err, a.save(stage, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil }))
-	}
-	if client.IsFinal(err) && !client.IsStale(err) {
-		a.logger.Error("the coordinators refused the last message about the attempt; trying again", "error", err)
-		if err := retry.Sleep(ctx, 5*time.Minute); err != nil {
-			return err
-		}
-	}
-	return err
 }
 
 // needsNoReport reports whether the coordinators do not need the end of the attempt.
@@ -204,6 +184,7 @@ func (a *Attempt) reportEndAgain() error {
 	case a.failure() != nil:
 		stage = journal.Failed
 	}
+	a.resends = 0
 	a.uploadBegun = true // the coordinators may have some of the files
 	return a.save(stage, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil })
 }

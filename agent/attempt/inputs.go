@@ -41,7 +41,7 @@ type input struct {
 
 	transfer   siteapi.Transfer
 	dataFolder string   // that path links to; empty: it is no link
-	sourceName string   // that a download came with
+	sourceName string   // that the server of a URL gives the file; not safe as a path; may be empty
 	items      []string // of a folder whose items count one by one, relative to path
 }
 
@@ -58,7 +58,7 @@ func (a *Attempt) placeInputs(
 ) (*placedInputs, error) {
 	placed := &placedInputs{paths: map[string][]string{}}
 	var all []*input
-	budget := &unpack.Budget{MaxBytes: permission.MaxUnpacked}
+	budget := &unpack.Budget{MaxBytes: permission.MaxUnpacked, Compose: bundle.Definition.Format >= 2}
 	for i, in := range a.lease.Inputs {
 		def := bundle.Definition.Input(in.Name)
 		if def == nil {
@@ -156,7 +156,7 @@ func (a *Attempt) unpackInput(ctx context.Context, in *input, src *os.File) erro
 		return err
 	}
 	defer dst.Close()
-	err = unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
+	err = a.unpackInto(ctx, dst, in, src)
 	if err == nil && in.def.Writable {
 		err = makeWritable(dst)
 	}

@@ -91,9 +91,8 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error)
 		return k.open(k.path, full)
 	})
 
-	if k.name == siteapi.LogProvenance && client.IsFinal(err) && !client.IsStale(err) {
-		a.logger.Warn("the coordinators refused the code's provenance document", "error", err)
-		return nil, nil // the results are more important
+	if isRefusal(err) {
+		return a.handleRefusedLog(ctx, k, size, full, err)
 	}
 
 	if err != nil {

@@ -162,7 +162,8 @@ func (a *Attempt) sendIncompleteOutputs(ctx context.Context) (manifest, error) {
 
 	a.incompleteTries++
 	var failure *Failure
-	if errors.As(err, &failure) || a.incompleteTries == maxIncompleteTries { // a Failure stays the same at each try
+	if errors.As(err, &failure) || isLastingRefusal(err) || a.incompleteTries == maxIncompleteTries {
+		a.notef("the outputs are not stored: %v", err)
 		a.incompleteTries = maxIncompleteTries
 		a.logger.Warn("cannot send the outputs of a job that did not succeed; reporting its end without them", "error", err)
 		return manifest{}, nil

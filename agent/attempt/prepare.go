@@ -63,7 +63,7 @@ func (a *Attempt) setWaitsForDisk(waits bool) {
 
 // prepareOnDisk calls prepare. While the disk is full, it repeats that, and the user sees why.
 func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
-	stopReport := a.reportIfSlow(ctx, "staging", "fetches the inputs and prepares the job")
+	stopReport := a.reportIfSlow(ctx, "staging", doingStaging)
 	prepared, err := a.prepare(ctx)
 	stopReport()
 	if !isDiskFull(err) {

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -121,6 +122,12 @@ func (r *reporter) send(ctx context.Context, report siteapi.Report) {
 // would only cost the coordinators another entry in their log.
 const slowStage = 2 * time.Second
 
+// What an attempt does in a slow stage, for users.
+const (
+	doingStaging = "fetches the inputs and prepares the job"
+	doingUpload  = "sends the outputs"
+)
+
 // slowState is a state that is reported if it lasts. It can last for several steps, and steps can be repeated.
 type slowState struct {
 	name     string
@@ -150,7 +157,7 @@ func (a *Attempt) reportIfSlow(ctx context.Context, state, doing string) (stop f
 		}
 
 		facts := a.facts()
-		facts.Reason = a.rt.Site + ": " + doing
+		facts.Reason = a.rt.Site + ": " + cmp.Or(a.waits.reason(), doing)
 		reports.send(reports.ctx, siteapi.Report{State: state, Facts: facts})
 		a.slow.reported = reports.ctx.Err() == nil
 	})
@@ -163,5 +170,5 @@ func (a *Attempt) reportSlowUpload(ctx context.Context) (stop func()) {
 	if f := a.facts(); f.Started.IsZero() || f.Ended.IsZero() {
 		return func() {}
 	}
-	return a.reportIfSlow(ctx, "uploading", "sends the outputs")
+	return a.reportIfSlow(ctx, "uploading", doingUpload)
 }

@@ -42,7 +42,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (
 		rt: rt, lease: lease, dir: folder(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
 	}
 	defer a.deleteSecrets()
-	prepared, err := a.prepare(ctx)
+	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
 		return nil, err
 	}

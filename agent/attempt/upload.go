@@ -77,7 +77,10 @@ func (a *Attempt) sendOutputs(ctx context.Context, lines []sentFile) ([]sentFile
 	begun, outputs := now(), distinctFiles(lines)
 	files, err := a.pushAndSeal(ctx, outputs, a.recovered || a.uploadBegun)
 	var pause retry.Backoff
+	observe := retry.Observe(ctx)
+	defer observe(nil)
 	for errors.Is(err, staging.ErrMoved) || client.IsAway(err) {
+		observe(err)
 		a.logger.Warn("sending the outputs to another coordinator", "reason", err)
 		if client.IsAway(err) {
 			a.awayNode = a.uploadNode()
@@ -141,7 +144,7 @@ func (a *Attempt) pushAndSeal(ctx context.Context, outputs []sentFile, resume bo
 	}
 	a.uploadBegun = true
 	var pause retry.Backoff
-	for {
+	for tries := 1; ; tries++ {
 		pushed, err := a.pushFiles(ctx, outputs, todo)
 		if err != nil {
 			return nil, err
@@ -162,6 +165,10 @@ func (a *Attempt) pushAndSeal(ctx context.Context, outputs []sentFile, resume bo
 		}
 		if len(todo) == 0 {
 			return files, nil
+		}
+		if tries == maxResends {
+			return nil, failf(definition.ClassTransfer, "output %q was sent %d times, but did not arrive whole (%s)",
+				bad[0].Path, tries, bad[0].Problem)
 		}
 		if err := pause.Wait(ctx, 0); err != nil {
 			return nil, err

@@ -25,7 +25,7 @@ var (
 	// ErrNotCached means that the cache does not have a file. Get fetches it.
 	ErrNotCached = errors.New("not in the input cache")
 	// ErrMismatch means that a fetched file does not have the expected size or SHA-256. It was deleted.
-	ErrMismatch = errors.New("the fetched file does not have the expected size and SHA-256")
+	ErrMismatch = errors.New("the fetched file does not have the expected size and checksum")
 	// ErrDisk means that a download failed because of the cache's disk.
 	ErrDisk = errors.New("cannot write to the input cache")
 )

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"consort/shared/prov"
@@ -32,7 +33,7 @@ var (
 )
 
 const (
-	maxRedirects = 5
+	maxRedirects = 20          // as in browsers
 	defaultIdle  = time.Minute // without a byte
 	// A download may be slow, but at a lower rate even one megabyte would take three hours.
 	defaultMinRate = 100 // bytes per second
@@ -87,7 +88,9 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 	if err != nil {
 		return withoutURL(ctx, err)
 	}
+	req.URL.RawQuery = escapeQuery(req.URL.RawQuery)
 	maps.Copy(req.Header, condition)
+	req.Header.Set("Accept", "*/*")
 	req.Header.Set("User-Agent", cmp.Or(d.Agent, "consort-agent"))
 	req.Header.Set("Accept-Encoding", "identity") // the file itself, not compressed
 
@@ -98,6 +101,9 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 	}
 	defer resp.Body.Close()
 	if err := checkResponse(resp, rules.MaxBytes, condition != nil); err != nil {
+		if target := redirectTarget(resp); target != "" {
+			return fmt.Errorf("%w (after a redirect to %s)", err, target)
+		}
 		return err
 	}
 
@@ -117,6 +123,34 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 	return nil
 }
 
+// escapeQuery escapes what a browser escapes in a pasted query, such as the spaces in "QUERY=SELECT * FROM stars".
+func escapeQuery(query string) string {
+	var b strings.Builder
+	for _, c := range []byte(query) {
+		if c <= ' ' || c > '~' || strings.IndexByte(`"'<>`, c) >= 0 {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return b.String()
+}
+
+// redirectTarget returns where redirects have led, for users; "" if there were none.
+func redirectTarget(resp *http.Response) string {
+	if resp.Request.Response == nil {
+		return ""
+	}
+	return withoutQuery(resp.Request.URL)
+}
+
+// withoutQuery returns the target of a redirect for users. The query of a login page often has the URL that was asked
+// for, with its secrets.
+func withoutQuery(u *url.URL) string {
+	path, _, _ := strings.Cut(u.EscapedPath(), ";") // the id of a session may follow
+	return fmt.Sprintf("%s://%s%.200s", u.Scheme, u.Host, path)
+}
+
 // withoutURL removes the URL that net/http puts in front of an error. It returns the cause if the context has ended.
 func withoutURL(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
@@ -133,11 +167,14 @@ func withoutURL(ctx context.Context, err error) error {
 func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	switch code := resp.StatusCode; {
 	case code == http.StatusRequestTimeout, code == http.StatusTooEarly, code == http.StatusTooManyRequests, code >= 500:
-		return fmt.Errorf("the server answers %d %s", code, http.StatusText(code))
+		return newStatusError(resp)
 	case code != http.StatusOK && isConditional && code < http.StatusBadRequest:
 		return nil
 	case code != http.StatusOK && isConditional:
 		return errOtherVersion // a plain request shows whether the condition or the file is the cause
+	case code == http.StatusUnauthorized, code == http.StatusForbidden:
+		return fmt.Errorf("%w: the server answers %d %s; a site cannot log in, so upload the file if it needs a login",
+			ErrNoFile, code, http.StatusText(code))
 	case code != http.StatusOK:
 		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:
@@ -157,7 +194,8 @@ func (r *Rules) check(u *url.URL) error {
 // checkRedirect decides about a redirect. It removes the Referer, because the URL before may have a secret key.
 func (r *Rules) checkRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
-		return fmt.Errorf("%w: the server redirects more than %d times", ErrNoFile, maxRedirects)
+		return fmt.Errorf("%w: the server redirects more than %d times, at last to %s; it may need cookies or a login",
+			ErrNoFile, maxRedirects, withoutQuery(req.URL))
 	}
 	u, err := siteapi.ParseURL(req.URL.String())
 	if err != nil {
@@ -166,6 +204,7 @@ func (r *Rules) checkRedirect(req *http.Request, via []*http.Request) error {
 	if err := r.check(u); err != nil {
 		return err
 	}
+	u.RawQuery = escapeQuery(u.RawQuery)
 	req.URL, req.Host = u, ""
 	req.Header.Del("Referer")
 	return nil

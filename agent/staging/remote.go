@@ -3,19 +3,21 @@ package staging
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"math"
+	"mime"
 	"net/http"
 	"os"
 	"reflect"
 	"strings"
 	"time"
 
+	"consort/shared/prov"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 // Download is a file from a URL that is in the cache.
@@ -23,6 +25,9 @@ type Download struct {
 	SHA256 string
 	Size   int64
 	Scheme string // of the URL that had the file, after redirects
+	Target string // where redirects have led, without the query; empty: there were none
+	Name   string // that the source gives the file; not safe as a path; may be empty
+	Page   Page
 }
 
 // outcome is how a download has ended.
@@ -36,7 +41,7 @@ type outcome struct {
 // Download brings the present file at a URL into the cache. It always asks the server, but fetches only what the cache
 // does not have. Concurrent callers share a request that began after their calls.
 //
-// It fails with ErrNotAllowed, ErrNoFile, ErrTooLarge or ErrDisk. After any other error, a later try may succeed.
+// It fails with ErrNotAllowed, ErrNoFile, ErrTooLarge, ErrMismatch or ErrDisk. For other errors, see IsTransient.
 // Errors have no secret parts of the URL.
 func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rules Rules) (Download, error) {
 	called, key := time.Now(), noteKey(address)
@@ -51,8 +56,9 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 
 	o := &outcome{begun: time.Now(), rules: rules}
 	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules}
-	o.err = r.fetch(ctx)
-	o.file = Download{SHA256: r.note.SHA256, Size: r.note.Bytes, Scheme: r.scheme}
+	if o.err = r.fetch(ctx); o.err == nil {
+		o.file, o.err = r.result(ctx)
+	}
 	if ctx.Err() == nil && !r.note.Version.Private {
 		l.last = o
 	}
@@ -61,12 +67,21 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 
 // remoteNote is the note about a URL: which bytes of which version the cache has.
 type remoteNote struct {
+	Format   int // noteFormat
 	Version  remoteVersion
-	Digest   string // that the server named; see digestOf
+	Checksum digest // that the server named
 	Bytes    int64
 	SHA256   string // of these bytes
 	Complete bool   // false: they are in a partial file
+
+	Name, MediaType string
+	Encodings       []string // of these bytes
+	PlainSHA256     string   // of the file without them; empty: not known yet
+	PlainBytes      int64
 }
+
+// noteFormat marks the notes that have the name and the encodings of a file. With any other note, it is fetched again.
+const noteFormat = 1
 
 // remoteFile is one download. Its user holds the lock of the key.
 type remoteFile struct {
@@ -78,6 +93,7 @@ type remoteFile struct {
 	note   remoteNote
 	part   *verifier
 	scheme string
+	target string
 }
 
 const (
@@ -113,7 +129,7 @@ func (r *remoteFile) fetch(ctx context.Context) error {
 // load finds out what the cache has of the file, and verifies a partial file.
 func (r *remoteFile) load(ctx context.Context) error {
 	switch {
-	case !r.cache.readNote(r.key, &r.note) || !r.note.Version.isIdentified():
+	case !r.cache.readNote(r.key, &r.note) || r.note.Format != noteFormat || !r.note.Version.isIdentified():
 	case max(r.note.Bytes, r.note.Version.Size) > r.rules.MaxBytes:
 	case r.note.Complete:
 		if r.cache.touch(r.note.SHA256, r.note.Bytes) {
@@ -157,7 +173,7 @@ func (r *remoteFile) requestUntilComplete(ctx context.Context) error {
 			pause.Reset()
 		}
 		if !r.canResume() || endsDownload(err) || errors.Is(err, errSlow) || resumes == maxResumes ||
-			pause.Wait(ctx, 0) != nil {
+			RetryAfter(err) > 0 || pause.Wait(ctx, 0) != nil {
 			return err
 		}
 	}
@@ -190,7 +206,7 @@ func (r *remoteFile) header() http.Header {
 }
 
 func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
-	r.scheme = resp.Request.URL.Scheme
+	r.scheme, r.target = resp.Request.URL.Scheme, redirectTarget(resp)
 	version, offset := versionOf(resp)
 	known := r.note.Version
 	switch code := resp.StatusCode; {
@@ -207,7 +223,15 @@ func (r *remoteFile) receive(resp *http.Response, body io.Reader) error {
 	if err := r.reset(); err != nil {
 		return err
 	}
-	r.note.Version, r.note.Digest = version, digestOf(resp.Header)
+	asked, err := siteapi.ParseURL(r.address)
+	if err != nil {
+		return err
+	}
+	r.note = remoteNote{Format: noteFormat, Version: version, Checksum: digestOf(resp.Header), Name: nameOf(asked, resp)}
+	r.note.MediaType, _, _ = mime.ParseMediaType(resp.Header.Get("Content-Type"))
+	if r.note.Encodings, err = encodingsOf(resp.Header); err != nil {
+		return err
+	}
 	return r.store(body)
 }
 
@@ -234,9 +258,11 @@ func (r *remoteFile) complete() error {
 	switch size := r.note.Version.Size; {
 	case r.note.Bytes < size:
 		return io.ErrUnexpectedEOF
-	case size >= 0 && r.note.Bytes > size,
-		r.note.Digest != "" && r.note.Digest != base64.StdEncoding.EncodeToString(r.part.sum.Sum(nil)):
+	case size >= 0 && r.note.Bytes > size:
 		return ErrMismatch
+	}
+	if err := r.checkDigest(); err != nil {
+		return err
 	}
 	if err := r.cache.store(r.part.f.Name(), r.note.SHA256, r.note.Bytes); err != nil {
 		return diskError(err)
@@ -244,6 +270,76 @@ func (r *remoteFile) complete() error {
 	r.note.Complete = true
 	r.cache.writeNote(r.key, r.note)
 	return nil
+}
+
+// checkDigest compares the partial file with the checksum that the server has named. The checksum covers the encoded
+// bytes, unless a proxy has added the encoding.
+func (r *remoteFile) checkDigest() error {
+	want := r.note.Checksum
+	if want == (digest{"sha-256", r.note.SHA256}) {
+		return nil
+	}
+	ok, err := want.matches(io.NewSectionReader(r.part.f, 0, r.note.Bytes))
+	if err != nil {
+		return diskError(err)
+	}
+	if !ok && len(r.note.Encodings) > 0 {
+		err = decode(io.NewSectionReader(r.part.f, 0, r.note.Bytes), r.note.Encodings, func(plain io.Reader) (err error) {
+			ok, err = want.matches(io.LimitReader(plain, r.rules.MaxBytes))
+			return err
+		})
+	}
+	if !ok && err == nil {
+		return fmt.Errorf("%w: its %s digest is not the one that the server names", ErrMismatch, want.Algorithm)
+	}
+	return err
+}
+
+// result describes the complete file, without its encodings.
+func (r *remoteFile) result(ctx context.Context) (Download, error) {
+	d := Download{SHA256: r.note.SHA256, Size: r.note.Bytes, Scheme: r.scheme, Target: r.target, Name: r.note.Name}
+	if len(r.note.Encodings) > 0 {
+		if err := r.storePlain(ctx); err != nil {
+			return Download{}, fmt.Errorf("fetch %s: %w", prov.PublicURL(r.address), err)
+		}
+		d.SHA256, d.Size = r.note.PlainSHA256, r.note.PlainBytes
+	}
+	err := r.cache.Use(d.SHA256, func(f *os.File) (err error) {
+		d.Page, err = pageOf(f, r.note.MediaType)
+		return diskError(err)
+	})
+	return d, err
+}
+
+// storePlain brings the file without its encodings into the cache. The encoded file stays there too, because the
+// server's validators are about it.
+func (r *remoteFile) storePlain(ctx context.Context) error {
+	n := &r.note
+	if n.PlainBytes <= r.rules.MaxBytes && r.cache.touch(n.PlainSHA256, n.PlainBytes) {
+		return nil
+	}
+	return r.cache.Use(n.SHA256, func(f *os.File) (err error) {
+		if err := CopyVerified(ctx, io.Discard, f, n.SHA256); err != nil {
+			return err
+		}
+		remove := encodingsToRemove(io.NewSectionReader(f, 0, n.Bytes), n.Encodings, n.Name, n.MediaType)
+		n.PlainSHA256, n.PlainBytes, err = r.cache.Add(func(w io.Writer) error {
+			return decode(f, remove, func(plain io.Reader) error {
+				_, err := io.Copy(w, http.MaxBytesReader(nil, io.NopCloser(contextReader{ctx, plain}), r.rules.MaxBytes))
+				return err
+			})
+		})
+		var tooLarge *http.MaxBytesError
+		switch {
+		case err == nil:
+			r.cache.writeNote(r.key, r.note)
+		case errors.As(err, &tooLarge):
+			return fmt.Errorf("%w without its Content-Encoding: the limit is %d bytes", ErrTooLarge, r.rules.MaxBytes)
+		case ctx.Err() == nil && !errors.Is(err, ErrNoFile):
+			return diskError(err)
+		}
+		return err
+	})
 }
 
 func diskError(err error) error {
@@ -310,14 +406,4 @@ func (v *remoteVersion) ignoreQuery(resp *http.Response) {
 		target.RawQuery = ""
 		v.Source, v.AnyQuery = noteKey(target.String()), true
 	}
-}
-
-// digestOf returns the SHA-256 in base64 that a server names for the file (RFC 9530), or "".
-func digestOf(h http.Header) string {
-	_, rest, _ := strings.Cut(strings.Join(h.Values("Repr-Digest"), ","), "sha-256=:")
-	digest, _, _ := strings.Cut(rest, ":")
-	if len(digest) != base64.StdEncoding.EncodedLen(sha256.Size) {
-		return ""
-	}
-	return digest
 }

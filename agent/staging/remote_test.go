@@ -62,7 +62,8 @@ func (o *origin) want(content, asked string, answers ...http.HandlerFunc) {
 	check(o.T, err)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if string(data) != content || got != (Download{sha(data), int64(len(data)), "http"}) || o.asked != asked {
+	if string(data) != content || got.SHA256 != sha(data) || got.Size != int64(len(data)) || got.Scheme != "http" ||
+		o.asked != asked {
 		o.Errorf("got %q (%v) by %s, want %q by %s", data, got, o.asked, content, asked)
 	}
 }
@@ -238,7 +239,7 @@ func FuzzVersionOf(f *testing.F) {
 		v, offset := versionOf(&http.Response{
 			StatusCode: http.StatusPartialContent, Header: h, Request: httptest.NewRequest(http.MethodGet, "/", nil),
 		})
-		if offset != -1 && (offset < 0 || offset >= v.Size) || max(len(v.ETag), len(digestOf(h))) > maxValidator {
+		if offset != -1 && (offset < 0 || offset >= v.Size) || max(len(v.ETag), len(digestOf(h).Hex)) > maxValidator {
 			t.Errorf("%+v at %d", v, offset)
 		}
 	})

@@ -21,6 +21,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 var (
@@ -57,6 +59,9 @@ var largeZip = make(chan struct{}, 1)
 // Budget limits all inputs of one job together.
 type Budget struct {
 	MaxBytes int64 // of the unpacked files
+	// Compose joins letters and their accents in names (Unicode NFC). macOS stores them apart, but there a name as it is
+	// typed finds the file.
+	Compose bool
 
 	mu               sync.Mutex
 	bytes, overRatio int64 // so far
@@ -65,7 +70,7 @@ type Budget struct {
 
 // Into unpacks src into the empty folder dst. The format is detected from the content. It fails with ErrInvalid,
 // ErrTooLarge, or an error of the context or the disk, and then leaves some files.
-func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) error {
+func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) (Changes, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	u := &unpacker{
@@ -83,11 +88,11 @@ func Into(ctx context.Context, dst *os.Root, src *io.SectionReader, b *Budget) e
 	var disk *fs.PathError
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return Changes{}, context.Cause(ctx)
 	case err == nil, errors.Is(err, ErrTooLarge), errors.As(err, &disk):
-		return err
+		return u.changes, err
 	}
-	return fmt.Errorf("%w: %w", ErrInvalid, err)
+	return Changes{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 }
 
 // source reads the packed file until the context ends or a number of bytes was read.
@@ -118,6 +123,7 @@ type unpacker struct {
 	isFolder map[pathKey]bool // for each path that was created
 	left     int64            // bytes that may still be written
 	tooLarge error            // when there are more
+	changes  Changes
 }
 
 func (u *unpacker) unpack(src *source) error {
@@ -177,12 +183,18 @@ func (u *unpacker) addZipEntry(f *zip.File) error {
 	if f.Flags&1 != 0 {
 		return errors.New("encrypted files are not supported")
 	}
+	name, header := zipName(f), f.FileHeader
+	header.Name = name // a final "/" makes it a folder
 	content, err := f.Open()
+	if errors.Is(err, zip.ErrAlgorithm) {
+		return fmt.Errorf("compression method %d is not supported (Windows uses 9, Deflate64, for large files); "+
+			"pack the files with tar, or as a zip file with Deflate", f.Method)
+	}
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	return u.add(f.Name, f.FileInfo(), content)
+	return u.add(name, header.FileInfo(), content)
 }
 
 func (u *unpacker) unpackTar(r io.Reader) error {
@@ -263,11 +275,21 @@ func (u *unpacker) addTarEntry(h *tar.Header, content io.Reader) error {
 
 // add creates one entry. The readers of both formats fail if the content is longer than info says.
 func (u *unpacker) add(name string, info fs.FileInfo, content io.Reader) error {
+	if name == "/" && info.IsDir() { // some programs list the folder that they have packed
+		return nil
+	}
+	if u.budget.Compose && !norm.NFC.IsNormalString(name) {
+		name = norm.NFC.String(name)
+		u.changes.Composed++
+	}
 	if err := checkPath(name); err != nil {
 		return err
 	}
 	name = path.Clean(name)
 	switch {
+	case isMacMetadata(name, info.IsDir()):
+		u.changes.LeftOut++
+		return nil
 	case info.IsDir():
 		return u.addFolder(name)
 	case !info.Mode().IsRegular():

@@ -74,7 +74,7 @@ func run(ctx context.Context, t *testing.T, data []byte, most int64) (list strin
 	root, err := os.OpenRoot(filepath.Join(dir, "in"))
 	check(t, err)
 	defer root.Close()
-	result = Into(ctx, root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), &Budget{MaxBytes: most})
+	_, result = Into(ctx, root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), &Budget{MaxBytes: most})
 
 	check(t, filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 		if err != nil || info.IsDir() {
@@ -178,7 +178,8 @@ func TestInputsShareTheLimits(t *testing.T) {
 			root, err := os.OpenRoot(t.TempDir())
 			check(t, err)
 			defer root.Close()
-			if err := Into(t.Context(), root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), b); !errors.Is(err, want) {
+			_, err = Into(t.Context(), root, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), b)
+			if !errors.Is(err, want) {
 				t.Errorf("got %v, want %v", err, want)
 			}
 		}
@@ -214,7 +215,8 @@ func TestMemoryOfLongNames(t *testing.T) {
 		check(t, err)
 		defer root.Close()
 		src := io.NewSectionReader(watchedFile{bytes.NewReader(data), before}, 0, int64(len(data)))
-		check(t, Into(t.Context(), root, src, &Budget{MaxBytes: 1}))
+		_, err = Into(t.Context(), root, src, &Budget{MaxBytes: 1})
+		check(t, err)
 	}
 
 	var used []int64

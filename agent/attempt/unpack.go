@@ -1,0 +1,21 @@
+package attempt
+
+import (
+	"context"
+	"io"
+	"os"
+
+	"consort/agent/unpack"
+)
+
+// unpackInto unpacks an input, and tells the user how the folder differs from the archive.
+func (a *Attempt) unpackInto(ctx context.Context, dst *os.Root, in *input, src *os.File) error {
+	changes, err := unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
+	if changes.LeftOut > 0 {
+		a.notef("input %s: the metadata of macOS (__MACOSX, .DS_Store, ._*) were not unpacked", in.Name)
+	}
+	if changes.Composed > 0 {
+		a.notef("input %s: accents in file names were joined with their letters (Unicode NFC)", in.Name)
+	}
+	return err
+}
