@@ -179,7 +179,7 @@ func (c *Client) repeat(ctx context.Context, what string, try func(ctx context.C
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s: %w", what, ctx.Err())
 		case IsFinal(err), errors.As(err, &local), IsAway(err) && tries >= awayTries:
-			return fmt.Errorf("%s: %w", what, err)
+			return err // without the path: users read it, and equal causes must give equal messages
 		}
 
 		c.cfg.Logger.Warn("a call to the coordinators failed; trying again", "call", what, "error", err)
