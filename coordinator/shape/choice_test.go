@@ -33,6 +33,9 @@ func TestReasons(t *testing.T) {
 			RuleDrain, "", "", "it takes no new jobs at the moment"},
 		"exact run limit": {func(n *Needs, _ *siteapi.PollRequest) { n.RunLimit = 3601 },
 			RuleWallTime, "1 h 1 s", "1 h", "wall time 1 h 1 s is over its limit of 1 h"},
+		"URL in a domain": {func(n *Needs, p *siteapi.PollRequest) {
+			n.urls, p.URLs = []string{"https://x.b.org:8443/x"}, []string{"https://*.b.org:8000-8999/"}
+		}, "", "", "", ""},
 		"forbidden URL": {func(n *Needs, _ *siteapi.PollRequest) {
 			n.urls = append(n.urls, "https://b.org/x?token=secret")
 		}, RuleURL, "https://b.org/x?token=", "", "it may not fetch https://b.org/x?token="},
