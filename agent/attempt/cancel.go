@@ -79,11 +79,12 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 
 func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
 	defer a.reportSlowUpload(ctx)()
-	logs, err := a.storeLogsIfPossible(ctx)
+	left, err := a.sendIncompleteOutputs(ctx)
 	if err != nil {
 		return siteapi.CloseRequest{}, err
 	}
-	left, err := a.sendIncompleteOutputs(ctx)
+	// After the outputs, because noteOutputs can add to the standard error.
+	logs, err := a.storeLogsIfPossible(ctx)
 	if err != nil {
 		return siteapi.CloseRequest{}, err
 	}

@@ -103,21 +103,23 @@ func (a *Attempt) reportFailure(ctx context.Context) error {
 
 func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) {
 	defer a.reportSlowUpload(ctx)()
-	logs, err := a.storeLogsIfPossible(ctx)
-	if err != nil {
-		return siteapi.FailRequest{}, err
-	}
-
 	failure := a.failure()
 	if failure == nil {
 		return siteapi.FailRequest{}, errors.New("the journal has no reason for the failure of the attempt")
 	}
 
 	var incomplete manifest
+	var err error
 	if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
 		if incomplete, err = a.sendIncompleteOutputs(ctx); err != nil {
 			return siteapi.FailRequest{}, err
 		}
+	}
+
+	// After the outputs, because noteOutputs can add to the standard error.
+	logs, err := a.storeLogsIfPossible(ctx)
+	if err != nil {
+		return siteapi.FailRequest{}, err
 	}
 
 	a.addUsage(ctx)

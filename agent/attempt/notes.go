@@ -7,8 +7,15 @@ import (
 	"strings"
 
 	"consort/agent/jobfile"
+	"consort/agent/journal"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+)
+
+// The notes about inputs and outputs leave room in siteapi.MaxNotes for those about logs and processes.
+const (
+	maxInputNotes  = 5
+	maxOutputNotes = 8
 )
 
 // notef tells the job's user, in one line, about something that was left out, renamed, cut or ended. A step may be
@@ -17,8 +24,12 @@ func (a *Attempt) notef(format string, args ...any) {
 	note := fmt.Sprintf(format, args...)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !slices.Contains(a.data.Facts.Notes, note) {
-		a.data.Facts.Notes = append(slices.Clip(a.data.Facts.Notes), note)
+	notes := a.data.Facts.Notes
+	if a.entry.Stage == journal.Leased && len(notes) >= maxInputNotes && !slices.Contains(notes, note) {
+		note = "there are more such notes about other inputs"
+	}
+	if !slices.Contains(notes, note) {
+		a.data.Facts.Notes = append(slices.Clip(notes), note)
 	}
 }
 
@@ -43,9 +54,6 @@ func (a *Attempt) noteList(about string, things []string, rest string) (complete
 	}
 	return n == len(things)
 }
-
-// maxOutputNotes leaves room for other notes.
-const maxOutputNotes = siteapi.MaxNotes / 2
 
 // noteOutputs names the paths that are not delivered, or under another name. If the notes have no room for all, the
 // whole list is added to the code's standard error.
