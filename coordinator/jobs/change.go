@@ -124,9 +124,9 @@ func (s *Service) mayChange(ctx context.Context, p auth.Principal, list, id stri
 	return s.cfg.Guard.Allow(p, auth.ChangeJob, auth.Job(j))
 }
 
-// Update changes a job: parameters, inputs, resources and sites while it is PENDING, run limit and priority until it
-// ends, label and destruction time at any time. Values are checked as in Create. It returns the retracted files among the new inputs,
-// as Created.Retracted.
+// Update changes a job: parameters, inputs, resources and sites while it is PENDING, the run limit until a site has
+// it, the priority until it ends, label and destruction time at any time. Values are checked as in Create. It returns
+// the retracted files among the new inputs, as Created.Retracted.
 func (s *Service) Update(
 	ctx context.Context, p auth.Principal, list, id string, r Request,
 ) (retracted []string, err error) {
@@ -164,6 +164,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	body.Resources = mergeResources(j.Spec.Resources, checked.resources, r)
 	body.SiteChoice, body.Priority = r.siteChoice(j.Spec.SiteChoice), r.Priority
 	if r.RunLimit != nil {
+		if err := s.checkRunLimit(ctx, j.Job, *r.RunLimit); err != nil {
+			return nil, err
+		}
 		body.RunLimitSeconds = r.RunLimit
 	}
 	if r.Destroy != nil {
@@ -181,6 +184,23 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		return nil, err
 	}
 	return s.retracted(id, body.SetInputs), nil
+}
+
+// checkRunLimit refuses a run limit that a site would not apply. From LevelFolders, the state does that itself.
+func (s *Service) checkRunLimit(ctx context.Context, j *state.Job, seconds int64) error {
+	if j.Epoch == 0 || s.cfg.State.Level() >= command.LevelFolders {
+		return nil
+	}
+	return s.view(ctx, func(v *state.View) error {
+		newest, err := v.Attempt(j.Id, j.Epoch)
+		if err != nil {
+			return err
+		}
+		if problem := state.RunLimitProblem(j, newest, seconds); problem != "" {
+			return fmt.Errorf("%w: %s", command.ErrIllegalPhase, problem)
+		}
+		return nil
+	})
 }
 
 // namedInputs returns the inputs that the request names, without those that come from defaults.

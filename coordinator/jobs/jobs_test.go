@@ -223,7 +223,11 @@ func TestUpdateRules(t *testing.T) {
 	for _, pairs := range [][]string{{"text", "late"}, {"resource_cores", "1"}} {
 		w.PostAs("", job+"/parameters", 403, pairs...)
 	}
-	w.PostAs("", job+"/executionduration", 303, "EXECUTIONDURATION", "60")
+	refusal := w.Want(403, w.Post(job+"/executionduration", "EXECUTIONDURATION", "60")).Text()
+	if shown := w.Get(job + "/executionduration").Text(); shown != "7200" || !strings.Contains(refusal, "stays 7200 s") {
+		t.Errorf("a new run limit after the lease: answer %q, then %s s; want a refusal and 7200", refusal, shown)
+	}
+	w.PostAs("", job+"/executionduration", 303, "EXECUTIONDURATION", "7200") // no change
 	(&coordtest.Attempt{Site: w.Site, Lease: l}).Commit(siteapi.Facts{}, coordtest.MainOutput("x"))
 	w.PostAs("", job+"/executionduration", 403, "EXECUTIONDURATION", "61")
 	w.PostAs("", job+"/destruction", 303, "DESTRUCTION", "2099-01-01T00:00:00")

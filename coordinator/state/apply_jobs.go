@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -263,6 +264,13 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	if refusal := checkPriority(c.GetPriority()); refusal != nil {
 		return refusal
 	}
+	if c.RunLimitSeconds != nil && levelOf(t.batch.meta) >= command.LevelFolders {
+		newest := new(Attempt)
+		t.get(keyAttempt(j.Id, j.Epoch), newest)
+		if problem := RunLimitProblem(j, newest, *c.RunLimitSeconds); problem != "" {
+			return refuseJob(j, command.Result_ILLEGAL_PHASE, "%s", problem)
+		}
+	}
 
 	before, after := j, proto.CloneOf(j)
 	if changesSpec {
@@ -290,6 +298,16 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	}
 	t.saveJob(before, after)
 	return jobResult(after)
+}
+
+// RunLimitProblem returns why a job with its newest attempt cannot get a run limit, or "". A site keeps the limit of
+// its lease, and so does its batch system. That includes a site that is silent and may come back.
+func RunLimitProblem(j *Job, newest *Attempt, seconds int64) string {
+	if isFinal(j) || !j.AttemptOpen && !CanResume(j, newest) || clampRunLimit(seconds, j) == j.RunLimitSeconds {
+		return ""
+	}
+	return fmt.Sprintf("the run limit stays %d s, because site %s has the job already; "+
+		"for another limit, abort the job and submit it again", j.RunLimitSeconds, newest.Site)
 }
 
 // updateSpec changes parameters, inputs and resources of a draft.
