@@ -50,6 +50,9 @@ type Spec struct {
 	Wrapper     string // absolute path of the script that WriteWrapper wrote
 
 	DataFolders []string // with the site's data and software, absolute; a sandbox protects them, or links to them
+	// CacheDir is the cache folder of the job's owner, absolute and without links; may be empty. Its parent is one of
+	// DataFolders. A sandbox makes it writable, and hides the folders next to it.
+	CacheDir string
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit

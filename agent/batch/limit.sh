@@ -13,6 +13,7 @@ end_at_limit() {
 		wait "$pause" && left=$((left - step))
 	done
 	: >"$dir/limit"
+	[ ! -e "$dir/leftovers" ] || exit 0 # the code has ended in time; see end_leftovers
 	end_code TERM
 	sleep @GRACE@ &
 	pause=$!

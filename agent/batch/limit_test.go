@@ -1,9 +1,7 @@
 package batch
 
 import (
-	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -53,9 +51,6 @@ func TestVariables(t *testing.T) {
 		t.Setenv(name, value)
 	}
 
-	node := t.TempDir()
-	t.Setenv("TMPDIR", node)
-
 	shells(t, func(t *testing.T, shell []string) {
 		a := newAttempt(t, shell, os.Args[0], "argument")
 		a.Env = append(a.Env, dumper+"=1")
@@ -70,17 +65,15 @@ func TestVariables(t *testing.T) {
 		}
 
 		got := strings.Split(strings.TrimSuffix(variables, "\x00"), "\x00")
+		got = slices.DeleteFunc(got, isMark)
 		slices.Sort(got)
 		want := []string{
 			dumper + "=1", EpochVariable + "=7", JobVariable + "=j1", "PATH=/usr/bin:/bin",
-			"PMI_RANK=3", "SLURM_JOB_ID=17", "SLURM_NOTE=" + strange, "TMPDIR=" + node + "/consort-j1-7",
+			"PMI_RANK=3", "SLURM_JOB_ID=17", "SLURM_NOTE=" + strange,
 		}
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
 			t.Errorf("variables %q, want %q", got, want)
-		}
-		if _, err := os.Lstat(filepath.Join(node, "consort-j1-7")); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("the temporary folder on the node still exists: %v", err)
 		}
 	})
 }
@@ -92,11 +85,12 @@ func TestWrapperInPBS(t *testing.T) {
 	t.Setenv("PBS_JOBID", "17.head.obs.example")
 	t.Setenv("PBS_NODEFILE", node+"/nodes")
 	shells(t, func(t *testing.T, shell []string) {
-		for nodes, want := range map[string]string{"a\na\n": node + "/consort-j1-7\n", "a\nb\n": "\n"} {
+		for nodes, want := range map[string]string{"a\na\n": node + "/consort-j1-7/tmp\n", "a\nb\n": "/shared\n"} {
 			if err := os.WriteFile(node+"/nodes", []byte(nodes), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			a := newAttempt(t, shell, "sh", "-c", `echo "$TMPDIR"`)
+			a := newAttempt(t, shell, "sh", "-c", `readlink -f "$TMPDIR"`)
+			a.TmpDir = "/shared"
 			a.Variables = Variables{Visible: []string{"PBS_*"}}
 			if e := a.run(t); e.ID != "17" || a.output(t) != want {
 				t.Errorf("on %q: id %s, TMPDIR %q", nodes, e.ID, a.output(t))

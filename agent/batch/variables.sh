@@ -6,11 +6,3 @@ for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^[A-Za-z_][A-Za-z0-
 	esac
 done
 
-# Temporary files belong on the node. On several nodes, only the shared folder of the attempt exists everywhere.
-nodes=${SLURM_JOB_NUM_NODES:-1}
-[ ! -r "${PBS_NODEFILE:-}" ] || nodes=$(sort -u "$PBS_NODEFILE" | wc -l)
-if [ "$nodes" -eq 1 ] && [ -d "${TMPDIR:-}" ]; then
-	local_tmp=$TMPDIR/consort-$job-$epoch
-	mkdir "$local_tmp" && set -- "$@" TMPDIR="$local_tmp" || local_tmp=
-fi
-

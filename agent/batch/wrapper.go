@@ -60,6 +60,10 @@ type Program struct {
 	Stdout  string   // absolute path of a file to append to
 	Stderr  string   // absolute path of a file to append to
 
+	// TmpDir is the absolute path of a private folder for temporary files. The wrapper sets TMPDIR to a short path of
+	// it, or of a new folder in the batch system's TMPDIR. Empty: TMPDIR is as in Env.
+	TmpDir string
+
 	// Reports are commands that report versions. They run at the same time before Args, in the same environment. If one
 	// fails, the code runs all the same. See ReadReport.
 	Reports [][]string
@@ -108,7 +112,7 @@ func (p Program) check() error {
 		}
 	}
 
-	for _, path := range []string{p.WorkDir, p.Stdout, p.Stderr, p.Stdin} {
+	for _, path := range []string{p.WorkDir, p.Stdout, p.Stderr, p.Stdin, p.TmpDir} {
 		if !filepath.IsAbs(path) && path != "" || hasNUL(path) {
 			return refuse("%q is not an absolute path", path)
 		}
@@ -207,6 +211,7 @@ func (p Program) script(dir string) string {
 		"@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
+		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
 		"@SESSION@", p.newSession(), "@LIMIT@", p.limitScript(),
 		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.Args),
 	).Replace(wrapperText)
@@ -222,6 +227,17 @@ func (v Variables) script() string {
 	}
 	return strings.NewReplacer("@VISIBLE@", strings.Join(v.Visible, " | "),
 		"@HIDDEN@", strings.Join(append([]string{JobVariable}, v.Hidden...), " | ")).Replace(variablesText)
+}
+
+//go:embed tmpdir.sh
+var tmpDirText string
+
+// tmpDirScript returns the part of the wrapper that sets TMPDIR. It is empty without a TmpDir.
+func (p Program) tmpDirScript() string {
+	if p.TmpDir == "" {
+		return ""
+	}
+	return tmpDirText
 }
 
 //go:embed limit.sh

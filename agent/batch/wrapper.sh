@@ -14,11 +14,14 @@ workdir=@WORKDIR@
 stdin=@STDIN@
 stdout=@STDOUT@
 stderr=@STDERR@
+tmp=@TMPDIR@
+mark=CONSORT_MARK=$job.$epoch.$$. # a variable that only the processes of the code have
 pid=
 caught=
 cause=- # what ended the code, if it did not end by itself
 watcher=
 local_tmp= # folder for temporary files on the node
+tmp_link= # short path to the temporary files
 
 # The batch system's id of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:-${PBS_JOBID:--}}
@@ -82,7 +85,9 @@ finish() {
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || write_exit "$1" sync || exit 74
 	mv -f "$dir/exit.new" "$dir/exit" || exit 74
-	[ -z "$local_tmp" ] || rm -rf "$local_tmp" # last, because it can take long
+	[ -z "$tmp_link" ] || on_nodes rm -f "$tmp_link"
+	# Last, because it can take long. The code may have made folders read-only.
+	[ -z "$local_tmp" ] || rm -rf "$local_tmp" 2>/dev/null || { chmod -R u+rwx "$local_tmp" && rm -rf "$local_tmp"; }
 	case $1 in
 	99 | 100) exit 1 ;; # Grid Engine would run the job again after 99 or 100
 	esac
@@ -109,6 +114,7 @@ killed_for_memory() {
 	return 1
 }
 
+@LEFTOVERS@
 forward() {
 	caught=$1
 	[ "$1" != TERM ] || cause=signal
@@ -125,10 +131,10 @@ command : <"$stdin" || finish 126 stdin
 command : >>"$stdout" || finish 126 stdout
 command : >>"$stderr" || finish 126 stderr
 
-@REPORTS@@VARIABLES@[ -z "$caught" ] || finish 143 signal
+@REPORTS@@VARIABLES@@SHORTEN@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
-@SESSION@env -i --@ENVIRONMENT@ "$@"@COMMAND@ <"$stdin" >>"$stdout" 2>>"$stderr" &
+@SESSION@env -i --@ENVIRONMENT@ "$mark" "$@"@COMMAND@ <"$stdin" >>"$stdout" 2>>"$stderr" 9<"$dir/started" &
 pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
@@ -143,9 +149,14 @@ while :; do
 	before=$status
 done
 [ "$status" != 127 ] || [ -z "$before" ] || status=$before
+pid=
+
+in_time=yes
+[ ! -e "$dir/limit" ] || in_time=
+end_leftovers
 [ -z "$watcher" ] || kill "$watcher" 2>/dev/null
 
 ! killed_for_memory || cause=out-of-memory
-[ ! -e "$dir/limit" ] || cause=run-limit
+[ -n "$in_time" ] || cause=run-limit
 finish "$status"
 # end of the wrapper

@@ -174,7 +174,7 @@ func TestTextIsNotInterpreted(t *testing.T) {
 		}
 		want := slices.Concat(hostile, []string{"=="}, env, []string{JobVariable + "=j1", EpochVariable + "=7"})
 		got := strings.Split(strings.TrimSuffix(a.output(t), "\x00"), "\x00")
-		if diff := cmp.Diff(want, got); diff != "" {
+		if diff := cmp.Diff(want, slices.DeleteFunc(got, isMark)); diff != "" {
 			t.Error(diff)
 		}
 		for _, dir := range []string{a.dir, a.WorkDir, "."} {
@@ -184,6 +184,8 @@ func TestTextIsNotInterpreted(t *testing.T) {
 		}
 	})
 }
+
+func isMark(variable string) bool { return strings.HasPrefix(variable, "CONSORT_MARK=") }
 
 func TestRapidArguments(t *testing.T) {
 	shell := testenv.Need(t, "sh")

@@ -244,11 +244,11 @@ func TestJobHasOwnSession(t *testing.T) {
 	// For a moment, the shell has the file pid open, and then sleep its libraries.
 	for begun, tick := time.Now(), time.Tick(10*time.Millisecond); ; <-tick {
 		left, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", st.pid))
-		if err == nil && len(left) == 3 {
+		if err == nil && len(left) == 4 {
 			return
 		}
 		if time.Since(begun) > 30*time.Second {
-			t.Fatalf("%d descriptors are open (%v), want 3", len(left), err)
+			t.Fatalf("%d descriptors are open (%v), want the 3 streams and the mark of the wrapper", len(left), err)
 		}
 	}
 }

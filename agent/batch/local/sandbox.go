@@ -146,11 +146,14 @@ func (s *Sandbox) loginFolders() []string {
 	return existing
 }
 
-// command returns the arguments that run a program in the sandbox, with a job's data folders and own mounts.
-func (s *Sandbox) command(data, own []string, argv ...string) []string {
+// command returns the arguments that run a program in the sandbox, with a job's data folders, cache and own mounts.
+func (s *Sandbox) command(data []string, cache string, own []string, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
 	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
 	all = slices.Concat(all, s.protectingMounts(data), own, mounts("--ro-bind", withoutLinks(data)))
+	if cache != "" {
+		all = append(all, "--tmpfs", filepath.Dir(cache), "--bind", cache, cache, "--remount-ro", filepath.Dir(cache))
+	}
 	for _, dir := range s.hidden {
 		all = append(all, "--remount-ro", dir)
 	}
@@ -166,7 +169,7 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 	if s.tmp != "" && spec.TmpDir != "" {
 		own = append([]string{"--bind", spec.TmpDir, s.tmp}, own...)
 	}
-	return s.command(spec.DataFolders, own, argv...), nil
+	return s.command(spec.DataFolders, spec.CacheDir, own, argv...), nil
 }
 
 // attemptMounts returns the mounts of the attempt's folder. It is a single mount, so that a job can rename its
@@ -223,7 +226,7 @@ for f do
 done`
 	files := append([]string{strconv.Itoa(len(protected.Secrets))},
 		append(slices.Clone(protected.Secrets), protected.ReadOnly...)...)
-	argv := s.command(nil, nil, append([]string{shell, "-c", script, shell}, files...)...)
+	argv := s.command(nil, "", nil, append([]string{shell, "-c", script, shell}, files...)...)
 	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("bubblewrap does not work here: %w: %.300q", err, strings.TrimSpace(string(out)))

@@ -64,7 +64,8 @@ func (s *System) awaitEnd(j *job, p *process, gone <-chan struct{}, limit <-chan
 					"name", j.Spec.Name, "within", s.cfg.Flush)
 				return s.terminate(j, p, gone, 0)
 			}
-			if batch.HasEnded(j.Spec.Dir) { // in time, but the disk is slow
+			// The code has ended in time, but the disk is slow, or the wrapper waits for other processes.
+			if batch.HasEnded(j.Spec.Dir) || batch.HasLeftovers(j.Spec.Dir) && batch.StopLeftovers(j.Spec.Dir) == nil {
 				flushing, limit = true, time.After(s.cfg.Flush) // limited, because the code itself can write this file
 				continue
 			}
@@ -163,7 +164,7 @@ func accountingOf(r *jobState, boot string) batch.Record {
 	switch { // a run limit or a cancel counts more than the exit code that it caused
 	case r.OverRunLimit:
 		a.Cause = batch.OverRunLimit
-	case r.Cancel && (a.Cause != batch.Exited || a.ExitCode != 0 || a.Signal != 0):
+	case r.Cancel && (a.Cause != batch.Exited || a.ExitCode != 0 || a.Signal != 0 || batch.HasLeftovers(r.Spec.Dir)):
 		a.Cause = batch.Cancelled
 	}
 	return a

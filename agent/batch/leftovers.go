@@ -1,0 +1,74 @@
+package batch
+
+import (
+	_ "embed"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/agent/jobfile"
+	"consort/shared/failpoint"
+)
+
+const (
+	// leftoversFile exists if processes have outlived the code. It is empty unless the wrapper had to end them.
+	leftoversFile = "leftovers"
+	// limitFile exists when the run limit is reached.
+	limitFile = "limit"
+)
+
+// How long the wrapper waits for processes that outlive the code. Tests change the times.
+var (
+	leftoverIdle = 3 * time.Second                                   // while they neither write nor compute
+	leftoverBusy = max(failpoint.Shorten(time.Minute), leftoverIdle) // in all
+)
+
+//go:embed leftovers.sh
+var leftoversText string
+
+// leftoversScript returns the part of the wrapper that waits for processes which outlive the code.
+func leftoversScript() string {
+	ticks := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds()/10, 10) }
+	return strings.NewReplacer("@IDLE@", ticks(leftoverIdle), "@BUSY@", ticks(leftoverBusy)).Replace(leftoversText)
+}
+
+// Leftovers are processes that had outlived the code, and were ended.
+type Leftovers struct {
+	Why   string   // idle, busy, or stopped: by a cancel or by the run limit
+	Names []string // of their programs; any bytes
+}
+
+// ReadLeftovers returns the processes that the wrapper in an attempt's folder has ended, or nil.
+func ReadLeftovers(dir string) *Leftovers {
+	data, _, err := readMarker(dir, leftoversFile)
+	if err != nil || len(data) == 0 {
+		return nil
+	}
+	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+	return &Leftovers{Why: lines[0], Names: lines[1:]}
+}
+
+// Reason says for people why the processes were ended.
+func (l *Leftovers) Reason() string {
+	switch l.Why {
+	case "idle":
+		return fmt.Sprintf("they neither wrote nor computed for %.0f s", leftoverIdle.Seconds())
+	case "busy":
+		return fmt.Sprintf("they had not finished after %.0f s", leftoverBusy.Seconds())
+	}
+	return "the job was stopped or reached its run limit"
+}
+
+// HasLeftovers reports whether the code of an attempt has ended, and other processes have outlived it.
+func HasLeftovers(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, leftoversFile))
+	return err == nil
+}
+
+// StopLeftovers tells a wrapper that waits for such processes that the run limit is reached.
+func StopLeftovers(dir string) error {
+	return jobfile.Write(filepath.Dir(dir), filepath.Join(dir, limitFile), nil, 0o600)
+}
