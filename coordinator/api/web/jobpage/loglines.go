@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"consort/coordinator/api/page"
+	"consort/shared/terminal"
 )
 
 const (
@@ -84,14 +84,11 @@ func (l *rawLine) add(piece []byte, redraw bool) bool {
 	return redraw
 }
 
-// escapeCodes are the ANSI codes for colours and the cursor.
-var escapeCodes = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]?|\][^\x07\x1b]*(\x07|\x1b\\)?|[ -/]*[0-~]?)`)
-
 // clean returns the text of a line as valid UTF-8 without control characters.
 func (l rawLine) clean() string {
 	text := string(l.text)
 	if strings.IndexByte(text, 0x1b) >= 0 {
-		text = escapeCodes.ReplaceAllString(text, "")
+		text = terminal.Escapes.ReplaceAllString(text, "")
 	}
 	if utf8.ValidString(text) && strings.IndexFunc(text, isControl) < 0 {
 		return text
