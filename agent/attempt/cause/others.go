@@ -1,0 +1,89 @@
+package cause
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// parts is standard error, divided by who wrote it.
+type parts struct {
+	own     []string       // the lines of the code
+	problem string         // why a launcher or container could not start a program
+	signal  syscall.Signal // that a shell or launcher has reported after the code's last line
+}
+
+// ofOthers matches lines that programs around the code write.
+var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
+	`srun: `, `slurmstepd[\w.-]*: `, `\[\d{4}-[\d:.T-]+\] error: +(?:\*\*\* |execve|Detected \d+ oom)`, // Slurm
+	`(?:INFO:    |FATAL:   |VERBOSE: )\S`,                                              // Apptainer, whose warnings look like those of codes
+	`ch-run\[\d+\]: `,                                                                  // Charliecloud
+	`\[[\w.-]+:\d{5,}\] `, `(?:mpirun|mpiexec|prterun): `, `\d+ total process(?:es)? `, // Open MPI
+	`\[(?:mpiexec|proxy:[\d:]+)@`, `(?:Abort\(\d+\) on node .*)?application called MPI_Abort`, // MPICH
+	`Error termination\. Backtrace:`, `Backtrace for this error:`, `#\d+ +0x[0-9a-f]+ `, ` at \S+:\d+$`, // gfortran
+	`Execution halted$`, `Calls: `, // R
+}, "|") + `)`)
+
+// mpiRule is the line before and after a message of Open MPI, and mpiMessage matches the text between them.
+var (
+	mpiRule    = strings.Repeat("-", 74)
+	mpiMessage = regexp.MustCompile(`MPI|mpirun|mpiexec|prterun|ORTE|Primary job|not enough slots`)
+)
+
+// cannotStart matches the messages of others that are the cause of a failure, not only its echo.
+var cannotStart = regexp.MustCompile(
+	`^FATAL: |^ch-run\[\d+\]: error|execve\(\)|[Uu]nable to (?:create|allocate|find|launch)|not enough slots`)
+
+// signalReport matches how dash, bash, srun and mpirun say that a signal has ended a program.
+var signalReport = regexp.MustCompile(
+	`^(?:\S+: line \d+: +\d+ |srun: error: \S+ tasks? [\d,-]+: |.* exited on signal \d+ \()?` +
+		`(Segmentation fault|Bus error|Illegal instruction|Floating point exception|Aborted|Killed|Terminated|` +
+		`CPU time limit exceeded|File size limit exceeded)(?:$| \(core dumped\)|\)\.|  )`)
+
+// signals has the signals by their descriptions in small letters.
+var signals = func() map[string]syscall.Signal {
+	all := map[string]syscall.Signal{}
+	for s := range syscall.Signal(32) {
+		all[strings.ToLower(s.String())] = s
+	}
+	return all
+}()
+
+func split(lines []string) (p parts) {
+	for i := 0; i < len(lines); i++ {
+		line, isOfOthers := lines[i], ofOthers.MatchString(lines[i])
+		if text, n := mpiBlock(lines[i:]); n > 0 {
+			line, isOfOthers = text, true
+			i += n - 1
+		}
+
+		switch report := signalReport.FindStringSubmatch(line); {
+		case report != nil && isOfOthers: // a launcher ends the other tasks after the first failure
+			if s := signals[strings.ToLower(report[1])]; s != syscall.SIGKILL && s != syscall.SIGTERM {
+				p.signal = cmp.Or(p.signal, s)
+			}
+		case report != nil:
+			p.signal = signals[strings.ToLower(report[1])]
+		case isOfOthers && cannotStart.MatchString(line):
+			p.problem = strings.Join(strings.Fields(line), " ")
+		case !isOfOthers && line != "":
+			p.own, p.signal = append(p.own, line), 0
+		}
+	}
+	return p
+}
+
+// mpiBlock returns the first paragraph of a message of Open MPI at the start of lines, and the number of its lines.
+func mpiBlock(lines []string) (text string, n int) {
+	if lines[0] != mpiRule {
+		return "", 0
+	}
+	end := slices.Index(lines[1:], mpiRule) + 1
+	if end == 0 || !slices.ContainsFunc(lines[1:end], mpiMessage.MatchString) {
+		return "", 0
+	}
+	text, _, _ = strings.Cut(strings.Join(lines[1:end], "\n"), "\n\n")
+	return strings.ReplaceAll(text, "\n", " "), end + 1
+}
