@@ -189,7 +189,7 @@ func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id, name string
 		if err != nil {
 			return nil, fmt.Errorf("open stored log: %w", err)
 		}
-		return &LogText{Reader: f, file: f, Size: l.Size, Left: max(0, l.FullSize-l.Size)}, nil
+		return &LogText{Reader: f, file: f, Size: l.Size, Left: siteapi.MissingInLog(l.Size, l.FullSize)}, nil
 	}
 
 	tail, err := s.liveTail(ctx, j, attempt, name, 0)

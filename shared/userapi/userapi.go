@@ -163,6 +163,15 @@ type Attempt struct {
 	CPUSeconds  float64   `json:"cpuSeconds,omitempty"`  // of all cores together
 	WallSeconds float64   `json:"wallSeconds,omitempty"` // how long the code ran
 	MaxRSSBytes int64     `json:"maxRssBytes,omitempty"` // peak memory of the largest process
+
+	Logs []StoredLog `json:"logs,omitempty"` // when the attempt has ended
+}
+
+// StoredLog has the sizes in bytes of stdout or stderr. The middle of a log that is too long is not stored.
+type StoredLog struct {
+	Name     string `json:"name"`
+	Size     int64  `json:"size"`     // of what is stored
+	FullSize int64  `json:"fullSize"` // of what the code wrote
 }
 
 // Stage is a part of an attempt. An attempt has the stages waiting (for a site), staging, batch (in the batch queue),

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -92,6 +93,9 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 
 		empty := len(chunk.Data) == 0
 		if empty && (chunk.Complete || !follow) {
+			if follow && offset > siteapi.MaxLog/2 {
+				a.warnOfCutLog(ctx, c, id, stream)
+			}
 			return nil
 		}
 		if !empty || time.Since(asked) >= time.Second {
@@ -100,6 +104,20 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		}
 		if err := idle.Wait(ctx, 0); err != nil {
 			return err
+		}
+	}
+}
+
+// warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.
+func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id, stream string) {
+	job, err := c.Job(ctx, id)
+	if err != nil || len(job.Attempts) == 0 {
+		return
+	}
+	for _, l := range job.Attempts[len(job.Attempts)-1].Logs {
+		if l.Name == stream && l.FullSize > l.Size {
+			a.notify("(this log of %s was cut, so lines may be missing above; without -f you get its start and its end)",
+				bytesText(l.FullSize))
 		}
 	}
 }

@@ -135,6 +135,11 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 	for _, s := range stages {
 		view.Stages = append(view.Stages, userapi.Stage{Name: s.Name, From: timeOf(s.FromUs), To: timeOf(s.ToUs)})
 	}
+	for _, l := range f.GetLogs() {
+		if l.Name != siteapi.LogProvenance {
+			view.Logs = append(view.Logs, userapi.StoredLog{Name: l.Name, Size: l.Size, FullSize: max(l.Size, l.FullSize)})
+		}
+	}
 	if f != nil && f.ExitCode != nil {
 		code := int(*f.ExitCode)
 		view.ExitCode = &code
