@@ -211,6 +211,7 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permissio
 	return attempt.Permission{
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
+		Cache: p.Cache,
 	}, err
 }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,8 +15,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"go.uber.org/goleak"
 
@@ -235,31 +232,6 @@ func TestOutputsNotOnDisk(t *testing.T) {
 	}
 }
 
-func TestErrorMessage(t *testing.T) {
-	long := strings.Repeat("x", 3*maxMessage)
-	for _, c := range []struct{ name, stderr, file, want string }{
-		{"nothing", "", "", ""},
-		{"last line", "one\ntwo\n\n  \n", "", "two"},
-		{"no newline", "one\ntwo", "", "two"},
-		{"file first", "stderr", "the file\n", "the file"},
-		{"blank file", "stderr", " \n", "stderr"},
-		{"escape sequences", "\x1b[31mred\x07", "", "[31mred"},
-		{"not UTF-8", "a\xffb", "", "a\uFFFDb"},
-		{"long", long, "", long[:maxMessage]},
-	} {
-		a := newAttempt(t)
-		if c.stderr != "" {
-			write(t, a.dir.metaFile(stderrFile), c.stderr)
-		}
-		if c.file != "" {
-			write(t, a.dir.metaFile(errorFile), c.file)
-		}
-		if got := a.errorMessage(); got != c.want {
-			t.Errorf("%s: got %.80q, want %.80q", c.name, got, c.want)
-		}
-	}
-}
-
 // TestHostileFiles: a code can replace its logs with anything.
 func TestHostileFiles(t *testing.T) {
 	a := newAttempt(t)
@@ -269,40 +241,11 @@ func TestHostileFiles(t *testing.T) {
 		syscall.Mkfifo(a.dir.metaFile(stdoutFile), 0o600), os.Mkdir(a.dir.metaFile(errorFile), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if got := a.errorMessage(); got != "" {
+	if got := a.exitMessage(1, &definition.Definition{}); got != noWords {
 		t.Errorf("got %q", got)
 	}
 	if chunk, _, err := a.dir.readChunk(stdoutFile, 0); err != nil || len(chunk) != 0 {
 		t.Errorf("a pipe as a live log: %q, %v", chunk, err)
-	}
-}
-
-func TestOpenLog(t *testing.T) {
-	dir := folder(t.TempDir())
-	path := filepath.Join(string(dir), "log")
-	const full = siteapi.MaxLog + 1000
-	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(f.Truncate(full), second(f.WriteAt([]byte("begin"), 0)),
-		second(f.WriteAt([]byte("end"), full-3)), f.Close()); err != nil {
-		t.Fatal(err)
-	}
-	r, err := dir.openLog(path, full)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	first := make([]byte, 5)
-	_, err1 := io.ReadFull(r, first)
-	_, err2 := io.CopyN(io.Discard, r, siteapi.MaxLog-8)
-	last, err3 := io.ReadAll(r)
-	if err := errors.Join(err1, err2, err3); err != nil || string(first) != "begin" || string(last) != "end" {
-		t.Errorf("got %q … %q, %v", first, last, err)
-	}
-	if _, err := dir.openLog(path, full+1); err == nil {
-		t.Error("a log that became shorter was opened")
 	}
 }
 
@@ -368,16 +311,6 @@ func TestAddAccounting(t *testing.T) {
 	if f.ExitCode != nil || f.Signal != "SIGTERM" || f.Ended.IsZero() {
 		t.Errorf("got %+v", f)
 	}
-}
-
-func FuzzPrintable(f *testing.F) {
-	f.Add([]byte("a\x1b[0m\xff\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		s := printable(data)
-		if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) || strings.TrimSpace(s) != s {
-			t.Errorf("%q became %q", data, s)
-		}
-	})
 }
 
 // TestLostManifest: the manifest is not synced, so a power cut can damage it in any way.

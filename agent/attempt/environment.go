@@ -2,50 +2,89 @@ package attempt
 
 import (
 	"maps"
+	"os"
+	"os/exec"
+	"os/user"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
+	"consort/agent/policy"
 	"consort/shared/definition"
 )
 
-// environment returns all environment variables of the code. Those of the definition replace those of the site, and
-// those of the agent replace both. Users cannot set any.
+// defaultVariables returns the table of variables in docs/job-definitions.md, except those that the wrapper and the
+// batch system set. A variable with an empty value is not set.
+func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSecrets bool) map[string]string {
+	cores := strconv.Itoa(a.lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node
+	if d.Run.Launcher != "" {
+		cores = strconv.Itoa(max(1, a.lease.Resources.Cores))
+	}
+	var threads, secrets string
+	if d.Format >= 2 {
+		threads = cores
+	}
+	if hasSecrets {
+		secrets = a.dir.metaFile(secretsFile)
+	}
+
+	return map[string]string{
+		"CONSORT_PARAMS":     a.dir.metaFile(paramsFile),
+		"CONSORT_SECRETS":    secrets,
+		"CONSORT_ERROR_FILE": a.dir.metaFile(errorFile),
+		"CONSORT_CORES":      cores,
+		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.lease.Resources.MemoryBytes>>20, 10),
+
+		"PATH":              policy.DefaultPath,
+		"HOME":              a.dir.home(),
+		"PWD":               a.dir.work(),
+		"TMPDIR":            a.dir.tmp(), // the wrapper makes it short
+		"XDG_CACHE_HOME":    cache,
+		"USER":              accountName(),
+		"LOGNAME":           accountName(),
+		"SHELL":             "/bin/sh",
+		"LANG":              "C.UTF-8",
+		"LC_ALL":            "C.UTF-8",
+		"TZ":                "UTC",
+		"SOURCE_DATE_EPOCH": strconv.FormatInt(a.lease.Created.Unix(), 10),
+		"PYTHONUNBUFFERED":  "1",
+
+		// OpenBLAS, MKL and BLIS follow OMP_NUM_THREADS. Their own variables would defeat a code that changes it.
+		"OMP_NUM_THREADS":     threads,
+		"NUMEXPR_MAX_THREADS": threads,
+		"NUMBA_NUM_THREADS":   threads,
+		"JULIA_NUM_THREADS":   threads,
+	}
+}
+
+// accountName returns the name of the account that runs the agent and its jobs.
+var accountName = sync.OnceValue(func() string {
+	if account, err := user.Current(); err == nil {
+		return account.Username
+	}
+	if name, err := exec.Command("id", "-un").Output(); err == nil { // a static program cannot ask LDAP
+		return strings.TrimSpace(string(name))
+	}
+	return strconv.Itoa(os.Getuid())
+})
+
+// environment returns all environment variables of the code. Those of the site replace the defaults, and those of the
+// definition replace both. Neither can have CONSORT_*, and users cannot set any.
 func (a *Attempt) environment(
-	d *definition.Definition, given definition.ArgvContext, site map[string]string, secrets bool,
+	d *definition.Definition, given definition.ArgvContext, site *Permission, secrets bool,
 ) ([]string, error) {
 	own, err := d.Environment(given)
 	if err != nil {
 		return nil, failf(definition.ClassDefinition, "%v", err)
 	}
 
-	cores := a.lease.Resources.NodeCores() // without a launcher, the code has all cores of its node
-	if d.Run.Launcher != "" {
-		cores = max(1, a.lease.Resources.Cores)
-	}
-
-	env := maps.Clone(site)
-	if env == nil {
-		env = map[string]string{}
-	}
+	env := a.defaultVariables(d, site.Cache.Path, secrets)
+	maps.DeleteFunc(env, func(_, value string) bool { return value == "" })
+	maps.Copy(env, site.Variables)
 	for _, v := range own {
 		name, value, _ := strings.Cut(v, "=")
 		env[name] = value
-	}
-
-	maps.Copy(env, map[string]string{
-		"HOME":               a.dir.home(),
-		"TMPDIR":             a.dir.tmp(),
-		"LC_ALL":             "C.UTF-8",
-		"TZ":                 "UTC",
-		"SOURCE_DATE_EPOCH":  strconv.FormatInt(a.lease.Created.Unix(), 10),
-		"CONSORT_PARAMS":     a.dir.metaFile(paramsFile),
-		"CONSORT_ERROR_FILE": a.dir.metaFile(errorFile),
-		"CONSORT_CORES":      strconv.Itoa(cores),
-		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.lease.Resources.MemoryBytes>>20, 10),
-	})
-	if secrets {
-		env["CONSORT_SECRETS"] = a.dir.metaFile(secretsFile)
 	}
 
 	list := make([]string, 0, len(env))

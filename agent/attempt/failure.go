@@ -3,17 +3,12 @@ package attempt
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
-	"syscall"
-	"unicode"
-	"unicode/utf8"
-
-	"golang.org/x/sys/unix"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/terminal"
 )
 
 // Failure is why an attempt ends without complete results. Every step can return one as its error: before the job
@@ -49,9 +44,6 @@ func preparationFailure(err error) error {
 	return failure
 }
 
-// maxMessage is the greatest length in bytes of a code's own error message.
-const maxMessage = 2000
-
 // checkResult decides after the end of the job whether the attempt failed: by how the job ended, then by its outputs.
 // If it did not, the outputs are uploaded next.
 func (a *Attempt) checkResult(ctx context.Context) error {
@@ -77,8 +69,11 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 }
 
 // failureOf returns the Failure that follows from the end of the job, or nil. What the batch system did to the job
-// counts first, then its exit code.
+// counts first, then its exit code. Processes that had to be ended are only noted.
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
+	a.noteLeftovers()
+	end.Reason = a.general(end.Reason)
+
 	switch end.Cause {
 	case batch.OverRunLimit:
 		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", a.runLimit())
@@ -119,12 +114,6 @@ func reasonSuffix(reason string) string {
 // failureOfExit returns the Failure that follows from the exit of the code, or nil. The definition maps exit codes to
 // classes.
 func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) error {
-	code, message := end.ExitCode, fmt.Sprintf("the code ended with exit code %d", end.ExitCode)
-	if end.Signal != 0 {
-		code = 128 + end.Signal
-		message = "the code was ended by signal " + unix.SignalName(syscall.Signal(end.Signal))
-	}
-
 	if exit, err := batch.ReadExit(a.dir.meta()); err == nil && exit.Error != "" {
 		return failf(definition.ClassSiteTransient, "%s", exit.Problem())
 	}
@@ -132,57 +121,31 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 		return err
 	}
 
-	class := d.ExitClass(code)
+	class := d.ExitClass(exitStatus(end))
 	if class == definition.ClassOK {
 		return nil
 	}
-
-	if own := a.errorMessage(); own != "" {
-		message = own
-	}
-	return failf(class, "%s", message)
+	return failf(class, "%s", a.exitMessage(exitStatus(end), d))
 }
 
-// errorMessage returns the code's own error message: the content of $CONSORT_ERROR_FILE, or the last line of its
-// standard error that is not blank.
-func (a *Attempt) errorMessage() string {
-	if message := printable(a.dir.readEnd(errorFile, maxMessage, false)); message != "" {
-		return message
+// exitStatus returns the end of a code as a shell reports it.
+func exitStatus(end batch.Record) int {
+	if end.Signal != 0 {
+		return 128 + end.Signal
 	}
-	lines := strings.Split(strings.TrimRight(string(a.dir.readEnd(stderrFile, maxMessage, true)), " \t\r\n"), "\n")
-	return printable([]byte(lines[len(lines)-1]))
+	return end.ExitCode
 }
 
-// readEnd reads the first or last bytes of a file in meta/. It returns nothing if the file cannot be read.
-func (dir folder) readEnd(name string, most int64, last bool) []byte {
-	f, size, err := dir.open(dir.metaFile(name))
-	if err != nil {
-		return nil
+// noteLeftovers tells the user about processes that the wrapper had to end.
+func (a *Attempt) noteLeftovers() {
+	left := batch.ReadLeftovers(a.dir.meta())
+	if left == nil {
+		return
 	}
-	defer f.Close()
-	if last && size > most {
-		if _, err := f.Seek(size-most, io.SeekStart); err != nil {
-			return nil
-		}
+	names := ""
+	if len(left.Names) > 0 {
+		names = fmt.Sprintf(" (%.200s)", terminal.Text([]byte(strings.Join(left.Names, ", "))))
 	}
-	data, err := io.ReadAll(io.LimitReader(f, most))
-	if err != nil {
-		return nil
-	}
-	return data
-}
-
-// printable makes a message of untrusted bytes: valid UTF-8 without control characters and surrounding blanks.
-func printable(data []byte) string {
-	s := strings.ToValidUTF8(string(data), string(utf8.RuneError))
-	s = strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case unicode.IsControl(r) || r == 0xFFFE || r == 0xFFFF:
-			return -1
-		}
-		return r
-	}, s)
-	return strings.TrimSpace(s)
+	a.notef("processes that the code left behind%s were ended, because %s; results may be cut. "+
+		"Let the script wait for them, or end them", names, left.Reason())
 }

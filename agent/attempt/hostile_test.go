@@ -48,11 +48,11 @@ func TestReplacedFolders(t *testing.T) {
 	if hash, err := a.dir.hash(t.Context(), filepath.Join(a.dir.work(), "answer.txt")); err == nil {
 		t.Errorf("a file of the other folder was read: %s", hash)
 	}
-	if said := a.errorMessage(); said != "" {
+	if said := a.exitMessage(1, &definition.Definition{}); said != noWords {
 		t.Errorf("the message is %q", said)
 	}
 	for _, k := range a.logFiles() {
-		if _, err := k.open(k.path, 4); err == nil {
+		if _, err := a.dir.openPart(k.path, 4, logPart{head: 4}); err == nil {
 			t.Errorf("%s was read", k.name)
 		}
 	}
@@ -135,7 +135,7 @@ func TestReplacedAttemptFolder(t *testing.T) {
 			if hash, err := a.dir.hash(t.Context(), filepath.Join(a.dir.work(), "answer.txt")); err == nil {
 				t.Errorf("a file was read: %s", hash)
 			}
-			if text := a.errorMessage(); text != "" {
+			if text := a.exitMessage(1, &definition.Definition{}); text != noWords {
 				t.Errorf("the message is %q", text)
 			}
 			a.deleteSecrets()

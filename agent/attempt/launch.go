@@ -3,8 +3,10 @@ package attempt
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
+	"consort/agent/attempt/cause"
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
@@ -14,12 +16,18 @@ import (
 // code, whose definition may even count that exit code as a success.
 const launchFile = "launching"
 
-var markLaunched = []string{"/bin/sh", "-c", `: >../meta/` + launchFile + ` && exec "$@"`, "consort"}
+// launchedFile in meta/ has a line from each task: the size of standard error just before its start. What is before
+// that comes from modules and containers.
+const launchedFile = "launched"
+
+var markLaunched = []string{"/bin/sh", "-c", `(wc -c <../meta/` + stderrFile + ` >>../meta/` + launchedFile +
+	`) 2>/dev/null; : >../meta/` + launchFile + ` && exec "$@"`, "consort"}
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
 	launch, err := site.Setup.Launch(ctx, software.Job{
 		Dir: string(a.dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.lease.Resources.GPUs > 0,
+		Cache: site.Cache,
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -59,10 +67,24 @@ func keptVariables(env []string, d *definition.Definition, site *Permission) (na
 
 // checkLaunched returns a Failure if a job has ended before the start of its code.
 func (a *Attempt) checkLaunched() error {
-	if len(a.dir.readEnd(launchFile, 1, false)) == 0 {
+	if len(a.dir.readStart(launchFile, 1)) == 0 {
 		return nil
 	}
-	return a.softwareFailure(a.errorMessage())
+	return a.softwareFailure(a.general(cause.OfLaunch(a.dir.readEnd(stderrFile, 0, maxSearched))))
+}
+
+// launchOffset returns where the code's own part of standard error begins.
+func (dir folder) launchOffset() int64 {
+	var sizes []int64
+	for line := range strings.FieldsSeq(string(dir.readStart(launchedFile, maxSearched))) {
+		if size, err := strconv.ParseInt(line, 10, 64); err == nil && size >= 0 {
+			sizes = append(sizes, size)
+		}
+	}
+	if len(sizes) == 0 {
+		return 0
+	}
+	return slices.Min(sizes)
 }
 
 // softwareFailure allows another attempt, because another node or site may have the software.

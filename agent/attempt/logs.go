@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,19 +22,17 @@ import (
 // logFile is a file of the attempt that the coordinators store as a log.
 type logFile struct {
 	name, path string
-	// sizeToSend returns how many bytes are sent of a file with full bytes. open opens that part.
-	sizeToSend func(full int64) int64
-	open       func(path string, full int64) (io.ReadCloser, error)
+	// part returns what is sent of a file with full bytes.
+	part func(f io.ReaderAt, full int64) (logPart, error)
 }
 
 // logFiles returns the files that are stored of every attempt: standard output, standard error, and the provenance
 // document of the code.
 func (a *Attempt) logFiles() []logFile {
-	part := func(full int64) int64 { return min(full, siteapi.MaxLog) }
 	return []logFile{
-		{stdoutFile, a.dir.metaFile(stdoutFile), part, a.dir.openLog},
-		{stderrFile, a.dir.metaFile(stderrFile), part, a.dir.openLog},
-		{siteapi.LogProvenance, filepath.Join(a.dir.work(), siteapi.ProvenanceFile), provenanceSize, a.dir.openProvenance},
+		{stdoutFile, a.dir.metaFile(stdoutFile), partOfLog},
+		{stderrFile, a.dir.metaFile(stderrFile), partOfLog},
+		{siteapi.LogProvenance, filepath.Join(a.dir.work(), siteapi.ProvenanceFile), partOfProvenance},
 	}
 }
 
@@ -69,6 +66,7 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error)
 		return nil, nil
 	}
 
+	var part logPart
 	switch {
 	case errors.Is(err, jobfile.ErrIrregular):
 		a.logger.Warn("cannot store a file of the code", "file", k.name, "error", err)
@@ -79,16 +77,24 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", k.name, err)
 	default:
+		part, err = k.part(f, full)
 		f.Close()
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", k.name, err)
+		}
 	}
 
-	size := k.sizeToSend(full)
+	size := part.size()
+	if part.line != "" {
+		a.notef("%s has %d bytes, and a log keeps %d MiB: %d bytes in its middle are missing",
+			k.name, full, siteapi.MaxLog>>20, full-part.head-part.tail)
+	}
 	if size < full {
 		a.logger.Warn("a file of the code is too long; only a part is stored", "file", k.name, "bytes", full, "kept", size)
 	}
 
 	answer, err := a.rt.Client.PutLog(ctx, a.Ref(), k.name, size, full, func() (io.ReadCloser, error) {
-		return k.open(k.path, full)
+		return a.dir.openPart(k.path, full, part)
 	})
 
 	if isRefusal(err) {
@@ -99,44 +105,6 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error)
 		return nil, err
 	}
 	return &siteapi.Log{Name: k.name, SHA256: answer.SHA256, Size: answer.Size, FullSize: full, Proof: answer.Proof}, nil
-}
-
-// provenanceSize returns 0 for a document that is too long, because a part of it could not be read.
-func provenanceSize(full int64) int64 {
-	if full > siteapi.MaxProvenance {
-		return 0
-	}
-	return full
-}
-
-func (dir folder) openProvenance(path string, full int64) (io.ReadCloser, error) {
-	if provenanceSize(full) == 0 {
-		return io.NopCloser(strings.NewReader("")), nil
-	}
-	return dir.openLog(path, full)
-}
-
-// logReader reads a part of a file, and closes the file.
-type logReader struct {
-	io.Reader
-	io.Closer
-}
-
-// openLog opens the first full bytes of a log. Of a log that is too long, it returns the first and the last part.
-func (dir folder) openLog(path string, full int64) (io.ReadCloser, error) {
-	f, size, err := dir.open(path)
-	if err != nil {
-		return nil, err
-	}
-	if size < full {
-		f.Close()
-		return nil, fmt.Errorf("%s has become shorter", path)
-	}
-	if full <= siteapi.MaxLog {
-		return logReader{io.NewSectionReader(f, 0, full), f}, nil
-	}
-	const half = siteapi.MaxLog / 2
-	return logReader{io.MultiReader(io.NewSectionReader(f, 0, half), io.NewSectionReader(f, full-half, half)), f}, nil
 }
 
 const (

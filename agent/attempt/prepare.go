@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -166,6 +167,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	}
 	values.Inputs = in.paths
 	permission.Setup.Mount(in.dataFolders)
+	ownCache := a.provideCache(&permission)
 
 	askedVersions, reports := versionCommands(bundle.Definition, permission.Software)
 	argv, configs, err := a.writeJobFiles(ctx, bundle, values, &permission, reports)
@@ -177,7 +179,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	return func(d *entryData) {
 		d.MayRun = true
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
-		d.Placement = permission.Placement
+		d.Placement, d.CacheDir = permission.Placement, ownCache
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputPaths = configs, in.withEndings
@@ -255,7 +257,7 @@ func (a *Attempt) writeJobFiles(
 		return nil, nil, err
 	}
 
-	env, err := a.environment(d, given, site.Variables, secrets)
+	env, err := a.environment(d, given, site, secrets)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -313,6 +315,9 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvContext, p batch.Program) error {
 	p.Job, p.Epoch, p.Variables = a.lease.Job, a.lease.Epoch, a.rt.Wrapper.Variables
 	p.WorkDir, p.Stdout, p.Stderr = a.dir.work(), a.dir.metaFile(stdoutFile), a.dir.metaFile(stderrFile)
+	if slices.Contains(p.Env, "TMPDIR="+a.dir.tmp()) { // neither the policy nor the definition has chosen another
+		p.TmpDir = a.dir.tmp()
+	}
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
 	}

@@ -78,6 +78,7 @@ type Permission struct {
 	Data        []policy.Data // folders with inputs that need not be fetched
 	MaxUnpacked int64         // bytes of all inputs that are unpacked
 	ReadOnly    []string      // folders with data and software that no job may change
+	Cache       policy.Cache  // where the code keeps what it downloads
 
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Setup     software.Setup     // how the code gets its software

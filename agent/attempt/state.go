@@ -29,6 +29,7 @@ type entryData struct {
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
 	InputPaths    []string        `json:"inputPaths,omitempty"`    // see definition.WorkFolder
+	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
@@ -111,10 +112,10 @@ func addRecord(f *siteapi.Facts, end batch.Record) {
 	if end.Node != "" {
 		f.Node = end.Node
 	}
-	if end.Signal != 0 {
-		f.Signal = unix.SignalName(syscall.Signal(end.Signal))
+	if name := unix.SignalName(syscall.Signal(end.Signal)); name != "" {
+		f.Signal = name
 	} else if end.Cause == batch.Exited {
-		code := end.ExitCode
+		code := exitStatus(end)
 		f.ExitCode = &code
 	}
 	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes}

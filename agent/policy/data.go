@@ -41,8 +41,11 @@ func (p *Policy) DataURLs() (urls []string) {
 	return urls
 }
 
-// ReadOnlyFolders returns the data folders, conda environments and unpacked images.
+// ReadOnlyFolders returns the cache folder, the data folders, conda environments and unpacked images.
 func (p *Policy) ReadOnlyFolders() (all []string) {
+	if p.Cache.Path != "" {
+		all = append(all, p.Cache.Path)
+	}
 	for _, d := range p.Data {
 		all = append(all, d.Path)
 	}
@@ -72,10 +75,15 @@ func dataProblems(data []Data) []problem {
 		}
 		seen[pattern] = true
 
-		// Colons and commas separate the mounts of containers.
-		if !filepath.IsAbs(d.Path) || strings.ContainsAny(d.Path, ":,\x00") {
-			all = append(all, problem{key + "path", fmt.Sprintf("%q is not an absolute path without colons and commas", d.Path)})
-		}
+		all = append(all, mountProblems(key+"path", d.Path)...)
 	}
 	return all
+}
+
+// mountProblems checks the path of a folder that containers get. Colons and commas separate their mounts.
+func mountProblems(key, path string) []problem {
+	if !filepath.IsAbs(path) || strings.ContainsAny(path, ":,\x00") {
+		return []problem{{key, fmt.Sprintf("%q is not an absolute path without colons and commas", path)}}
+	}
+	return nil
 }

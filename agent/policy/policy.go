@@ -43,6 +43,7 @@ type Policy struct {
 	Fetch       Fetch               `toml:"fetch,omitempty"`       // what the agent may fetch as inputs; nothing else
 	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
+	Cache       Cache               `toml:"cache,omitempty"`       // where codes keep what they download
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 
 	ModulesInit string `toml:"modules_init,omitempty"` // script that defines the command module
@@ -303,6 +304,7 @@ func (p *Policy) problems() []problem {
 	all = append(all, tagProblems(p.Tags)...)
 	all = append(all, p.Fetch.problems()...)
 	all = append(all, dataProblems(p.Data)...)
+	all = append(all, p.Cache.problems()...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
 	return append(all, p.softwareProblems()...)
 }

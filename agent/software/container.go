@@ -17,6 +17,11 @@ const (
 	innerWork = innerDir + "/work"
 )
 
+// CacheMount is the folder below Job.Dir on which a container mounts the job's cache folder. It must exist.
+const CacheMount = "home/.cache"
+
+const innerCache = innerDir + "/" + CacheMount
+
 // setVariables runs in the container, because each runtime has its own rules for commas and quotes in variables. Its
 // arguments are the front of PATH, then variables, then --, then a command.
 const setVariables = `while [ "$1" != -- ]; do export "$1"; shift; done; shift; export PATH="$0$PATH"; exec "$@"`
@@ -24,7 +29,7 @@ const setVariables = `while [ "$1" != -- ]; do export "$1"; shift; done; shift; 
 // enter returns the command that starts its last arguments in a container.
 func enter(ctx context.Context, c policy.Software, job Job) ([]string, error) {
 	c.Bind = slices.Compact(slices.Sorted(slices.Values(c.Bind)))
-	for _, dir := range append([]string{job.Dir}, c.Bind...) {
+	for _, dir := range append([]string{job.Dir, job.Cache.Path}, c.Bind...) {
 		if strings.ContainsAny(dir, ":,") {
 			return nil, fmt.Errorf("a container cannot mount %q, because of the colon or comma", dir)
 		}
@@ -43,6 +48,9 @@ func enter(ctx context.Context, c policy.Software, job Job) ([]string, error) {
 		command = podman(c, job)
 	}
 	front := strings.Join(slices.Concat(c.Path, []string{""}), ":")
+	if hasOtherTmp(job) { // it is a path in the container, and not meant for the runtime
+		command = slices.Concat([]string{"TMPDIR=" + job.Dir + "/tmp"}, command)
+	}
 	return slices.Concat(check, asAccount(), command,
 		[]string{"/bin/sh", "-c", setVariables, front}, imageEnv, innerVariables(job), []string{"--"}), err
 }
@@ -63,11 +71,24 @@ func innerVariables(job Job) (all []string) {
 		if below, found := strings.CutPrefix(value, job.Dir+"/"); found {
 			value = innerDir + "/" + below
 		}
-		if name != "PATH" && name != "TMPDIR" {
+		if value != "" && value == job.Cache.Path {
+			value = innerCache
+		}
+		if name != "PATH" && (name != "TMPDIR" || hasOtherTmp(job)) {
 			all = append(all, name+"="+value)
 		}
 	}
+	if hasOtherTmp(job) {
+		return all
+	}
 	return append(all, "TMPDIR=/tmp")
+}
+
+// hasOtherTmp reports whether the policy or the definition has set TMPDIR.
+func hasOtherTmp(job Job) bool {
+	return slices.ContainsFunc(job.Env, func(v string) bool {
+		return strings.HasPrefix(v, "TMPDIR=") && v != "TMPDIR="+job.Dir+"/tmp"
+	})
 }
 
 // charliecloud mounts $TMPDIR at /tmp by itself. It has no read-only mounts.
@@ -75,6 +96,9 @@ func charliecloud(c policy.Software, job Job) []string {
 	args := []string{"ch-run", "--bind=" + job.Dir + ":" + innerDir, "--cd=" + innerWork}
 	for _, dir := range c.Bind {
 		args = append(args, "--bind="+dir+":"+dir)
+	}
+	if job.Cache.Path != "" {
+		args = append(args, "--bind="+job.Cache.Path+":"+innerCache)
 	}
 	return slices.Concat(args, c.Options, []string{filepath.Join(c.From, "rootfs"), "--"})
 }
@@ -103,6 +127,12 @@ func mounts(option string, c policy.Software, job Job) []string {
 	args := []string{option + job.Dir + ":" + innerDir, option + job.Dir + "/tmp:/tmp"}
 	for _, dir := range c.Bind {
 		args = append(args, option+dir+":"+dir+":ro")
+	}
+	switch {
+	case job.Cache.ReadOnly:
+		args = append(args, option+job.Cache.Path+":"+innerCache+":ro")
+	case job.Cache.Path != "":
+		args = append(args, option+job.Cache.Path+":"+innerCache)
 	}
 	return args
 }

@@ -75,6 +75,8 @@ type Job struct {
 	Env  []string // of the code, as NAME=value
 	Keep []string // names of variables that modules and conda must not change, in addition to CONSORT_*
 	GPUs bool
+
+	Cache policy.Cache // the job's cache folder; a container mounts it on CacheMount
 }
 
 // Launch has the commands that come before that of a code. Each ends by starting its last arguments. An MPI launcher

@@ -19,10 +19,18 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
-	if d.Format >= 2 || len(d.FilePatterns) > 0 ||
+	if d.Format >= 2 || len(d.FilePatterns) > 0 || d.setsOnceReserved() ||
 		slices.ContainsFunc(d.Inputs, func(in Input) bool { return in.Writable }) ||
 		slices.ContainsFunc(d.Outputs, func(o Output) bool { return strings.Contains(o.File, "**") }) {
 		return LevelFolders
 	}
 	return LevelFirst
+}
+
+// setsOnceReserved reports whether the definition sets a variable that programs of LevelFirst refuse.
+func (d *Definition) setsOnceReserved() bool {
+	return slices.ContainsFunc([]string{"HOME", "TMPDIR", "LC_ALL", "TZ", "SOURCE_DATE_EPOCH"}, func(name string) bool {
+		_, isSet := d.Run.Environment[name]
+		return isSet
+	})
 }

@@ -332,7 +332,7 @@ func TestErrors(t *testing.T) {
 		{run("command=['x']\nstdin='{input.z}'\n[[input]]\nname='z'\nunpack=true"),
 			"run.stdin: must not be an input with unpack, which is a folder"},
 		{run("command=['x']\nenvironment={PATH='x'}"),
-			`run.environment.PATH: is set by the agent; reserved names: PATH, HOME, TMPDIR, LC_ALL, TZ, SOURCE_DATE_EPOCH, CONSORT_*`},
+			`run.environment.PATH: is set by the agent; reserved names: PATH, CONSORT_*`},
 		{run("command=['x']\nenvironment={A='{param.p}'}"),
 			`run.environment.A: {param.p}: users must not set environment variables; use an argument, a configuration file or $CONSORT_PARAMS`},
 		{run("command=['x']\nenvironment={'A B'='x'}"),

@@ -15,9 +15,6 @@ const MaxFiles = 400
 // ReservedDir is the agent's folder in the working directory. Definitions must not use it.
 const ReservedDir = ".consort"
 
-// reservedEnvironment lists environment variables that the agent sets.
-var reservedEnvironment = []string{"PATH", "HOME", "TMPDIR", "LC_ALL", "TZ", "SOURCE_DATE_EPOCH"}
-
 // pathProblem returns why p is not a valid path in the working directory, or "" if it is.
 func pathProblem(p string) string {
 	switch {
@@ -298,8 +295,8 @@ func (l *lint) checkVariable(key string, d *Definition, name, value string) {
 	switch {
 	case !envPattern.MatchString(name):
 		l.add(key, "is not a valid name of an environment variable")
-	case slices.Contains(reservedEnvironment, name) || strings.HasPrefix(name, "CONSORT_"):
-		l.add(key, "is set by the agent; reserved names: %s, CONSORT_*", strings.Join(reservedEnvironment, ", "))
+	case name == "PATH" || strings.HasPrefix(name, "CONSORT_"):
+		l.add(key, "is set by the agent; reserved names: PATH, CONSORT_*")
 	}
 	l.checkNoNUL(key, value)
 	for _, p := range l.parsePlaceholders(key, d, value) {

@@ -30,6 +30,11 @@ software = [{ name = "sky", report = ["sky"]%s }]
 resources = { memory = "256 MiB"%s }
 retry = { max = 0 }
 
+[[parameter]]
+name = "fail"
+type = "boolean"
+required = false
+
 [[input]]
 name = "image"
 multiplicity = "0..1"
@@ -49,11 +54,15 @@ content_type = "text/plain"
 `
 
 const skyScript = `exec >"$SLURM_PROCID.txt"
+if grep -q '"fail": true' "$CONSORT_PARAMS"; then echo "no WCS in $TMPDIR/a" >&2; exit 3; fi
 . /etc/os-release
 echo "$(sky) at $(command -v sky) from $SKY_FROM on $NAME"
 echo "task $SLURM_PROCID in $PWD with modules $LOADEDMODULES and $OMP_NUM_THREADS thread"
 [ -z "$CONDA_PREFIX" ] || python -c 'import erfa; print(erfa.__file__)'
 cat "$CONSORT_PARAMS" "$@" && : >"$HOME/a" && : >"$TMPDIR/a"
+[ "${#TMPDIR}" -gt 50 ] || echo "short TMPDIR"
+cd "$XDG_CACHE_HOME/astropy" && : >a && echo "cache in $PWD"
+(sleep 1; echo "late line") &
 `
 
 // TestSoftware runs one definition in a real Slurm, while the site provides its software in different ways.
@@ -86,7 +95,10 @@ func (u *user) checkModules(dir string) {
 	sky := policy.Software{Modules: []string{"sky/2"}, Environment: map[string]string{"MODULEPATH": dir + "/modules"}}
 	u.provideSky(sky)
 	job := u.run("sky")
-	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2 and 1 thread")
+	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2 and 1 thread", "late line")
+	u.publishSky("tasks", "", ", nodes = 2, tasks = 2", `launcher = "mpi"`)
+	u.wantReport(u.run("tasks"), 1, "short TMPDIR", "cache-of-codes")
+	u.wantError(u.run("tasks", "fail", "true"), "no WCS in $TMPDIR/a")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), "sky 2.2")
 
 	sky.Modules = []string{"sky/9"}
@@ -131,7 +143,7 @@ func (u *user) checkContainer(dir string) {
 	u.provideSky(sky, policy.Data{URL: "https://archive.example/", Path: data})
 	job := u.run("sky", "image", "https://archive.example/m31")
 	const inImage = "sky 3.3 at /opt/sky/sky from image on sky-image"
-	u.wantReport(job, 0, inImage, "in /consort/work", "from the archive")
+	u.wantReport(job, 0, inImage, "in /consort/work", "from the archive", "cache in /consort/home/.cache")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), digest, "sky 3.3")
 	u.wantReport(pinned, 1, inImage, "task 1")
 	if r := u.doctorOfSky(); !r.OK {
@@ -155,8 +167,9 @@ func (u *user) publishSky(name, software, resources, run string) {
 
 func (u *user) provideSky(s policy.Software, data ...policy.Data) {
 	p := &policy.Policy{Format: policy.Format, Software: map[string]policy.Software{"sky": s}, Data: data}
+	p.Cache.Path = filepath.Join(u.dir, "cache-of-codes")
 	p.Software["awk"] = policy.Software{Path: []string{"/usr/bin"}}
-	for _, name := range []string{"sky", "pinned", "both"} {
+	for _, name := range []string{"sky", "pinned", "both", "tasks"} {
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}
 	writePolicy(u, filepath.Join(u.dir, "agent", "policy.toml"), p)

@@ -204,7 +204,7 @@ var failureAdvice = map[definition.Class]string{
 // advice explains how the code ended and what to do.
 func advice(d *jobData) string {
 	ended := ""
-	if f := d.Attempt.GetFacts(); f.GetSignal() != "" {
+	if f := d.Attempt.GetFacts(); f.GetSignal() != "" && !strings.Contains(d.Failure.GetMessage(), f.Signal) {
 		ended = fmt.Sprintf("The code was ended by signal %s.", f.Signal)
 	} else if f != nil && f.GetExitCode() != 0 && !strings.Contains(d.Failure.GetMessage(), "exit code") {
 		ended = fmt.Sprintf("The code ended with exit code %d.", *f.ExitCode)

@@ -1,0 +1,46 @@
+package attempt
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"consort/agent/batch"
+	"consort/shared/definition"
+)
+
+func TestVariablesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/job-definitions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "| variable | default |\n| --- | --- |\n")
+	table, _, _ = strings.Cut(table, "| `SLURM_*`")
+
+	a := newAttempt(t)
+	first := a.defaultVariables(&definition.Definition{Format: 1}, "/cache", true)
+	newest := a.defaultVariables(&definition.Definition{Format: definition.Format}, "/cache", true)
+	var documented []string
+	for row := range strings.Lines(table) {
+		names, text, _ := strings.Cut(row, " | ")
+		for _, name := range regexp.MustCompile(`[A-Z_]+`).FindAllString(names, -1) {
+			documented = append(documented, name)
+			if value := regexp.MustCompile("^`(.*?)`").FindStringSubmatch(text); value != nil && value[1] != newest[name] {
+				t.Errorf("%s is %q, and the manual says %q", name, newest[name], value[1])
+			}
+			if isNew := first[name] != newest[name]; isNew != strings.Contains(text, "format = 2") {
+				t.Errorf("%s is %q in format 1, and the manual says: %s", name, first[name], text)
+			}
+		}
+	}
+
+	want := append(slices.Collect(maps.Keys(newest)), batch.JobVariable, batch.EpochVariable, "CONSORT_MARK")
+	if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(documented))); diff != "" {
+		t.Errorf("variables of the code (-) and of the manual (+):\n%s", diff)
+	}
+}

@@ -1,0 +1,73 @@
+package attempt
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"consort/agent/attempt/cause"
+	"consort/shared/definition"
+)
+
+const (
+	maxMessage  = 2000      // bytes of the message about a failed code
+	maxSearched = 256 << 10 // bytes at the end of standard error in which its cause is searched
+)
+
+// exitMessage returns why a code has failed with an exit status.
+func (a *Attempt) exitMessage(status int, d *definition.Definition) string {
+	return a.general(cause.Exit{
+		Status:    status,
+		IsListed:  slices.Contains(d.Run.Exit.User, status) || slices.Contains(d.Run.Exit.Transient, status),
+		IsMPI:     d.Run.Launcher != "",
+		ErrorFile: a.dir.readStart(errorFile, 2*maxMessage),
+		Stderr:    a.dir.readEnd(stderrFile, a.dir.launchOffset(), maxSearched),
+	}.Message())
+}
+
+// general returns a message without what belongs to only this job, and with at most maxMessage bytes.
+func (a *Attempt) general(message string) string {
+	if message == "" {
+		return ""
+	}
+	job := cause.Job{ID: a.lease.Job, Dirs: []string{string(a.dir)}, Nodes: a.facts().Node}
+	if dir, err := filepath.EvalSymlinks(string(a.dir)); err == nil {
+		job.Dirs = append(job.Dirs, dir)
+		slices.SortFunc(job.Dirs, func(a, b string) int { return len(b) - len(a) })
+	}
+
+	message = job.General(message)
+	if len(message) > maxMessage {
+		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
+	}
+	return message
+}
+
+// readStart reads the first bytes of a file in meta/. It returns nothing if the file cannot be read.
+func (dir folder) readStart(name string, most int64) []byte {
+	return dir.readFrom(name, most, func(int64) int64 { return 0 })
+}
+
+// readEnd reads the last bytes of a file in meta/, but none before an offset.
+func (dir folder) readEnd(name string, offset, most int64) []byte {
+	return dir.readFrom(name, most, func(size int64) int64 {
+		if offset > size { // the code has emptied the file
+			return max(0, size-most)
+		}
+		return max(offset, size-most)
+	})
+}
+
+func (dir folder) readFrom(name string, most int64, start func(size int64) int64) []byte {
+	f, size, err := dir.open(dir.metaFile(name))
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.NewSectionReader(f, start(size), most))
+	if err != nil {
+		return nil
+	}
+	return data
+}
