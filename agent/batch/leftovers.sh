@@ -1,6 +1,8 @@
 # shellcheck shell=sh disable=SC2154,SC3013,SC3067 # a part of wrapper.sh; the shells of Linux have test -O and -ef
 
-grep=grep # the shell of a static BusyBox has its own grep, which stops at a NUL
+most_idle=@IDLE@ most_busy=@BUSY@ # in units of 10 ms
+
+grep='grep' # the shell of a static BusyBox has its own grep, which stops at a NUL
 [ ! -x /bin/grep ] || grep=/bin/grep
 
 # find_leftovers: sets found to the folders in /proc of the code's processes, and fails if there are none. They are
@@ -51,17 +53,17 @@ read_clock() {
 # await_leftovers: waits until the processes have ended. If they must be ended, it sets why, as Leftovers.Why.
 await_leftovers() {
 	read_clock
-	last_work=$now deadline=$((now + @BUSY@)) bytes=0 ticks=0 at_deadline=busy
+	last_work=$now deadline=$((now + most_busy)) bytes=0 ticks=0 at_deadline=busy
 	while [ -z "$why" ]; do
 		sleep 0.1 2>/dev/null || [ "$?" -gt 128 ] || sleep 1
 		find_leftovers || find_leftovers || return 0 # one look misses a process whose parent starts it and ends
 		read_clock
 		! leftovers_work || last_work=$now
 		if [ "$cause" != - ] || [ -e "$dir/limit" ] || [ "$status" = 137 ] || [ "$status" = 143 ]; then
-			[ "$deadline" -le $((now + @IDLE@)) ] || deadline=$((now + @IDLE@)) at_deadline=stopped
+			[ "$deadline" -le $((now + most_idle)) ] || deadline=$((now + most_idle)) at_deadline=stopped
 		fi
 		[ "$now" -lt "$deadline" ] || why=$at_deadline
-		[ "$now" -lt $((last_work + @IDLE@)) ] || why=idle
+		[ "$now" -lt $((last_work + most_idle)) ] || why=idle
 	done
 }
 

@@ -59,6 +59,8 @@ func TestLeftoversAreEnded(t *testing.T) {
 	}{
 		{"idle", sleeper, 200 * time.Millisecond, time.Hour, 0, false, "idle", Exited},
 		{"writes", writer, time.Second, 1500 * time.Millisecond, 0, false, "busy", Exited},
+		{"computes", "while :; do :; done & echo $! >pid", 2 * time.Second, 2500 * time.Millisecond, 0, false,
+			"busy", Exited},
 		{"run limit", writer, time.Second, time.Hour, 2 * time.Second, false, "stopped", Exited},
 		{"cancel", writer, time.Second, time.Hour, 0, true, "stopped", Cancelled},
 	} {

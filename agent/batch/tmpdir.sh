@@ -1,5 +1,15 @@
 # shellcheck shell=sh disable=SC2154 # a part of wrapper.sh
 
+local_tmp= # folder for temporary files on the node
+tmp_link= # short path to the temporary files
+
+# remove_tmp: runs last, because it can take long. The code may have made folders read-only.
+remove_tmp() {
+	[ -z "$tmp_link" ] || on_nodes rm -f "$tmp_link"
+	[ -z "$local_tmp" ] || rm -rf "$local_tmp" 2>/dev/null || { chmod -R u+rwx "$local_tmp" && rm -rf "$local_tmp"; }
+}
+trap remove_tmp EXIT
+
 # Temporary files belong on the node. On several nodes, only the shared folder of the attempt exists everywhere.
 nodes=${SLURM_JOB_NUM_NODES:-1}
 [ ! -r "${PBS_NODEFILE:-}" ] || nodes=$(sort -u "$PBS_NODEFILE" | wc -l)

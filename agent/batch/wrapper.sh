@@ -20,8 +20,6 @@ pid=
 caught=
 cause=- # what ended the code, if it did not end by itself
 watcher=
-local_tmp= # folder for temporary files on the node
-tmp_link= # short path to the temporary files
 
 # The batch system's id of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:-${PBS_JOBID:--}}
@@ -85,9 +83,6 @@ finish() {
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || write_exit "$1" sync || exit 74
 	mv -f "$dir/exit.new" "$dir/exit" || exit 74
-	[ -z "$tmp_link" ] || on_nodes rm -f "$tmp_link"
-	# Last, because it can take long. The code may have made folders read-only.
-	[ -z "$local_tmp" ] || rm -rf "$local_tmp" 2>/dev/null || { chmod -R u+rwx "$local_tmp" && rm -rf "$local_tmp"; }
 	case $1 in
 	99 | 100) exit 1 ;; # Grid Engine would run the job again after 99 or 100
 	esac

@@ -18,7 +18,7 @@ type parts struct {
 // ofOthers matches lines that programs around the code write.
 var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`srun: `, `slurmstepd[\w.-]*: `, `\[\d{4}-[\d:.T-]+\] error: +(?:\*\*\* |execve|Detected \d+ oom)`, // Slurm
-	`(?:INFO:    |FATAL:   |VERBOSE: )\S`,                                              // Apptainer, whose warnings look like those of codes
+	`(?:INFO:    |FATAL:   |VERBOSE: )\S`,                                              // Apptainer
 	`ch-run\[\d+\]: `,                                                                  // Charliecloud
 	`\[[\w.-]+:\d{5,}\] `, `(?:mpirun|mpiexec|prterun): `, `\d+ total process(?:es)? `, // Open MPI
 	`\[(?:mpiexec|proxy:[\d:]+)@`, `(?:Abort\(\d+\) on node .*)?application called MPI_Abort`, // MPICH
