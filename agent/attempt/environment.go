@@ -21,9 +21,9 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 	if d.Run.Launcher != "" {
 		cores = strconv.Itoa(max(1, a.lease.Resources.Cores))
 	}
-	var threads, secrets string
+	var threads, inputs, secrets string
 	if d.Format >= 2 {
-		threads = cores
+		threads, inputs = cores, a.dir.metaFile(inputsFile)
 	}
 	if hasSecrets {
 		secrets = a.dir.metaFile(secretsFile)
@@ -31,6 +31,7 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 
 	return map[string]string{
 		"CONSORT_PARAMS":     a.dir.metaFile(paramsFile),
+		"CONSORT_INPUTS":     inputs,
 		"CONSORT_SECRETS":    secrets,
 		"CONSORT_ERROR_FILE": a.dir.metaFile(errorFile),
 		"CONSORT_CORES":      cores,

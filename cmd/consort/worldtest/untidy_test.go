@@ -78,6 +78,7 @@ type untidyCode struct {
 	named  []string          // what cannot be delivered
 	phase  uws.Phase
 	reason string // a part of the job's message
+	note   string // a part of one of its notes
 }
 
 // newUntidyCode returns a code that ends in one of eight ways.
@@ -109,6 +110,10 @@ func newUntidyCode(random *rand.Rand, format, ending int) *untidyCode {
 	case 3: // a writer that outlives the script
 		c.line("{ sleep 0.2; echo late; } >a.one &")
 		c.whole["a.one"] = "late\n"
+	case 4: // a process that would never end
+		c.addFile("a.one", true)
+		c.line("sleep 1000 &")
+		c.note = "results may be cut"
 	default:
 		c.addFile(c.newPath(".", ".one"), true)
 	}
@@ -208,6 +213,9 @@ func (c *untidyCode) check(u *user) {
 
 	job := u.job(ref)
 	told := strings.Join(job.Notes, "\n")
+	if !strings.Contains(told, c.note) {
+		u.Errorf("the notes are %q, want %q in them", told, c.note)
+	}
 	if strings.Contains(told, "standard error lists all") {
 		told += u.readLog(ref, "stderr")
 	}
