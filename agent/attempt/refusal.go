@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"consort/agent/client"
@@ -60,12 +59,9 @@ func (a *Attempt) handleRefusedLog(
 func (a *Attempt) storeEndOfLog(ctx context.Context, k logFile, full int64) (siteapi.StoredLog, error) {
 	const kept = shortLog - 100 // with the line, it is still shorter than the log
 	cut := fmt.Sprintf("[consort: the first %d bytes of this log are left out]\n", full-kept)
-	return a.rt.Client.PutLog(ctx, a.Ref(), k.name, int64(len(cut))+kept, full, func() (io.ReadCloser, error) {
-		f, _, err := a.dir.open(k.path)
-		if err != nil {
-			return nil, err
-		}
-		return logReader{io.MultiReader(strings.NewReader(cut), io.NewSectionReader(f, full-kept, kept)), f}, nil
+	part := logPart{line: cut, tail: kept}
+	return a.rt.Client.PutLog(ctx, a.Ref(), k.name, part.size(), full, func() (io.ReadCloser, error) {
+		return a.dir.openPart(k.path, full, part)
 	})
 }
 

@@ -252,7 +252,9 @@ func (m *importer) addOutput(g group, isParameter bool) {
 		}
 	}
 	t.setText("multiplicity", g.param("multiplicity").Value)
-	t.setText("content_type", g.param("content_type").Value)
+	if declared := g.param("content_type").Value; declared != definition.AnyType { // otherwise the ending decides
+		t.setText("content_type", declared)
+	}
 	t.setText("description", g.Description)
 	m.reportUnknown("output "+g.Name, g, "multiplicity", "content_type", "default")
 }

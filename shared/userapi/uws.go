@@ -36,7 +36,15 @@ type Upload struct {
 	FileName string
 	Content  io.ReaderAt // read again for each try
 	Size     int64       // bytes
-	Folder   bool        // Content is a tar file with the content of a folder; needs a definition of format 2
+}
+
+// Folder is the Content of an Upload that is a folder: a tar file with its content. It needs a definition of format 2.
+type Folder struct{ io.ReaderAt }
+
+// IsFolder reports whether the upload is a folder.
+func (u Upload) IsFolder() bool {
+	_, is := u.Content.(Folder)
+	return is
 }
 
 // Submission is a new job.
@@ -212,7 +220,7 @@ func multipartForm(fields []Field, uploads []Upload) (*form, error) {
 		header := textproto.MIMEHeader{}
 		header.Set("Content-Disposition", multipart.FileContentDisposition(u.Input, u.FileName))
 		header.Set("Content-Type", "application/octet-stream")
-		if u.Folder {
+		if u.IsFolder() {
 			header.Set("Content-Type", filelist.TarType)
 		}
 		if _, err := w.CreatePart(header); err != nil {

@@ -70,7 +70,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	}
 	for _, u := range s.Uploads {
 		content := io.NewSectionReader(u.Content, 0, u.Size)
-		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content, Folder: u.Folder})
+		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content, Folder: u.IsFolder()})
 	}
 
 	if job.Dir, err = newTryFolder(f.dir); err != nil {

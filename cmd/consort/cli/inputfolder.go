@@ -87,7 +87,7 @@ func (f *inputFolder) storedName(local string) string {
 // checkFolders refuses folders for a code that takes none, before they are sent. An older server would take a folder
 // for one tar file.
 func checkFolders(ctx context.Context, c *userapi.Client, s *userapi.Submission) error {
-	if !slices.ContainsFunc(s.Uploads, func(u userapi.Upload) bool { return u.Folder }) {
+	if !slices.ContainsFunc(s.Uploads, userapi.Upload.IsFolder) {
 		return nil
 	}
 	published, err := c.Definition(ctx, s.Definition)
@@ -99,7 +99,7 @@ func checkFolders(ctx context.Context, c *userapi.Client, s *userapi.Submission)
 		return err
 	}
 	for _, u := range s.Uploads {
-		if in := d.Input(u.Input); u.Folder && in != nil && d.FolderProblem(in) != "" {
+		if in := d.Input(u.Input); u.IsFolder() && in != nil && d.FolderProblem(in) != "" {
 			return fmt.Errorf("input %s: %s is a folder, and %s", u.Input, u.FileName, d.FolderProblem(in))
 		}
 	}

@@ -176,7 +176,11 @@ func (a *App) addSameInputs(
 		if name == "" {
 			name = in.Name
 		}
-		s.Uploads = append(s.Uploads, userapi.Upload{Input: in.Name, FileName: name, Content: f, Size: size, Folder: in.Folder})
+		upload := userapi.Upload{Input: in.Name, FileName: name, Content: f, Size: size}
+		if in.Folder {
+			upload.Content = userapi.Folder{ReaderAt: f}
+		}
+		s.Uploads = append(s.Uploads, upload)
 	}
 	return closeFiles, nil
 }

@@ -325,7 +325,7 @@ func (a *App) addInputs(
 			}
 			files = append(files, archive)
 			s.Uploads = append(s.Uploads,
-				userapi.Upload{Input: name, FileName: folder, Content: archive, Size: archive.Size(), Folder: true})
+				userapi.Upload{Input: name, FileName: folder, Content: userapi.Folder{ReaderAt: archive}, Size: archive.Size()})
 			continue
 		}
 		f, size, err := a.openInput(file)

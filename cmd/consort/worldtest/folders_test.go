@@ -193,7 +193,7 @@ func foldersAreRefused(u *user) {
 	}
 	s := submission("folders", "line", "true")
 	s.Uploads = []userapi.Upload{upload("store", "obs.ms", []byte("no tar file"))}
-	s.Uploads[0].Folder = true
+	s.Uploads[0].Content = userapi.Folder{ReaderAt: s.Uploads[0].Content}
 	if _, err := u.client.Submit(u.Context(), s); err == nil || !strings.Contains(err.Error(), "not a tar file") {
 		u.Errorf("a damaged folder: got %v, want the reason", err)
 	}
