@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
@@ -99,8 +101,9 @@ func checkFolders(ctx context.Context, c *userapi.Client, s *userapi.Submission)
 		return err
 	}
 	for _, u := range s.Uploads {
-		if in := d.Input(u.Input); u.IsFolder() && in != nil && d.FolderProblem(in) != "" {
-			return fmt.Errorf("input %s: %s is a folder, and %s", u.Input, u.FileName, d.FolderProblem(in))
+		problem := d.FolderProblem(cmp.Or(d.Input(u.Input), new(definition.Input))) // the server names an unknown input
+		if u.IsFolder() && problem != "" {
+			return fmt.Errorf("input %s: %s is a folder, and %s", u.Input, u.FileName, problem)
 		}
 	}
 	return nil
