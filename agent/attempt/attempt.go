@@ -9,7 +9,7 @@
 //
 //   - attempt.go: from stage to stage, and what happens after an error
 //   - prepare.go, inputs.go: the site's policy, and everything that is on disk before the job is submitted
-//   - inputfolder.go, inputnames.go: inputs that are folders, and the names of inputs
+//   - inputfolder.go, inputnames.go, inputlist.go: inputs that are folders, their names, and where they are
 //   - data.go: inputs that are at the site already
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job

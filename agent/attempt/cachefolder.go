@@ -63,7 +63,7 @@ func (a *Attempt) openCache(cache policy.Cache) (string, error) {
 		if info, err := root.Lstat(dir); err == nil && info.Mode()&fs.ModeSymlink != 0 {
 			_ = root.Remove(dir) // another attempt may have been faster
 		}
-		if err := root.MkdirAll(dir, 0o700); err != nil {
+		if err := root.MkdirAll(dir, 0o700); err != nil && dir == name { // a code may have put a file inside
 			return "", err
 		}
 	}

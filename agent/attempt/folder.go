@@ -14,7 +14,7 @@ import (
 
 // folder is the path of an attempt's private folder. All of its directories have mode 0700:
 //
-//	own/   attempt.json, manifest.json: the agent's own; a code in a sandbox cannot change them
+//	own/   attempt.json, manifest.json, inputs: the agent's own; a code in a sandbox cannot change them
 //	work/  the working directory: inputs, files, configuration; outputs are matched only here
 //	meta/  wrapper, started, exit, stdout, stderr, params.json, secrets.json, error, report-0, …
 //	home/  HOME
@@ -61,8 +61,9 @@ func (dir folder) write(path string, data []byte) error {
 
 // The agent's own files.
 const (
-	attemptFile  = "attempt.json"  // copy of the journal entry, written before the submit; see copyEntry
-	manifestFile = "manifest.json" // the sealed outputs
+	attemptFile   = "attempt.json"  // copy of the journal entry, written before the submit; see copyEntry
+	manifestFile  = "manifest.json" // the sealed outputs
+	inputListFile = "inputs"        // see writeInputList
 )
 
 // Names in meta/, in addition to those of package batch.

@@ -13,6 +13,7 @@ import (
 	"consort/agent/jobfile"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/siteapi"
 )
 
 // namedInput is a file or folder that the code gets, in format 2. It is an entry of inputsFile.
@@ -49,14 +50,15 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 		}
 		byInput[n.def.Name] = append(byInput[n.def.Name], n)
 		placed.paths[n.def.Name] = append(placed.paths[n.def.Name], n.Path)
-		if n.def.KeepEnding && !n.def.Writable {
-			placed.withEndings = append(placed.withEndings, n.Path)
+		if n.def.KeepEnding {
+			placed.endings[n.def.Name] = n.Path
 		}
 		if n.Path != n.wanted || n.def.KeepsNames() && n.Path != n.def.File+n.Name {
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
-	a.noteList("the code got inputs under other names, because theirs are unsafe or taken", renamed, "")
+	a.noteList(siteapi.InputNote+"s have other names, because theirs are unsafe or taken", renamed,
+		"; the code finds all in $CONSORT_INPUTS")
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
 	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.write(a.dir.metaFile(inputsFile), text))

@@ -22,9 +22,10 @@ import (
 
 // placedInputs are the inputs in the working directory.
 type placedInputs struct {
-	paths       map[string][]string // by role, relative to the working directory
-	transfers   []siteapi.Transfer  // in the order of the lease
-	withEndings []string            // the paths of read-only inputs that keep their endings
+	paths     map[string][]string // by role, relative to the working directory
+	transfers []siteapi.Transfer  // in the order of the lease
+	endings   map[string]string   // see definition.WorkFolder
+	listSize  int64               // see writeInputList
 
 	// dataFolders are the folders of this machine that inputs link to, as absolute paths without links. The code must
 	// see them at the same paths, read-only.
@@ -56,7 +57,7 @@ func (in *input) mode() os.FileMode {
 func (a *Attempt) placeInputs(
 	ctx context.Context, bundle *definition.Bundle, permission Permission,
 ) (*placedInputs, error) {
-	placed := &placedInputs{paths: map[string][]string{}}
+	placed := &placedInputs{paths: map[string][]string{}, endings: map[string]string{}}
 	var all []*input
 	budget := &unpack.Budget{MaxBytes: permission.MaxUnpacked, Compose: bundle.Definition.Format >= 2}
 	for i, in := range a.lease.Inputs {
@@ -87,6 +88,10 @@ func (a *Attempt) placeInputs(
 		if err := a.nameInputs(bundle, all, placed); err != nil {
 			return nil, preparationFailure(err)
 		}
+	}
+	var err error
+	if placed.listSize, err = a.writeInputList(bundle.Definition); err != nil {
+		return nil, preparationFailure(err)
 	}
 
 	for _, in := range all {

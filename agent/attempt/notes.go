@@ -40,19 +40,22 @@ func (a *Attempt) noteList(about string, things []string, rest string) (complete
 	if len(things) == 0 {
 		return true
 	}
-	n, size := 0, len(about)
-	for n < len(things) && size+len(things[n])+len(", ") <= siteapi.MaxNote-roomForRest {
-		n, size = n+1, size+len(things[n])+len(", ")
+	var fitting []string
+	room := siteapi.MaxNote - roomForRest - len(about)
+	for _, thing := range things {
+		if size := len(thing) + len(", "); size <= room {
+			fitting, room = append(fitting, thing), room-size
+		}
 	}
-	switch list := strings.Join(things[:n], ", "); n {
+	switch list := strings.Join(fitting, ", "); len(fitting) {
 	case len(things):
 		a.notef("%s: %s", about, list)
 	case 0:
-		a.notef("%s: %d, too long for this place%s", about, len(things), rest)
+		a.notef("%s: %d with long names%s", about, len(things), rest)
 	default:
-		a.notef("%s: %s and %d more%s", about, list, len(things)-n, rest)
+		a.notef("%s: %s and %d more%s", about, list, len(things)-len(fitting), rest)
 	}
-	return n == len(things)
+	return len(fitting) == len(things)
 }
 
 // noteOutputs names the paths that are not delivered, or under another name. If the notes have no room for all, the

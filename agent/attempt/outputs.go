@@ -97,8 +97,9 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 	}
 	defer root.Close()
 
+	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.inputPaths(d)}
 	a.mu.Lock()
-	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.data.InputPaths}
+	work.Endings = a.data.Endings
 	a.mu.Unlock()
 	if real, err := filepath.EvalSymlinks(a.dir.work()); err == nil {
 		work.Paths = append(work.Paths, real)

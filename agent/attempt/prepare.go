@@ -182,7 +182,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Placement, d.CacheDir = permission.Placement, ownCache
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
-		d.Facts.Configs, d.InputPaths = configs, in.withEndings
+		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions
 	}, nil
 }

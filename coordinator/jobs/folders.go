@@ -20,6 +20,23 @@ import (
 // folderLists has the lists of the folders that a request brings or names, by their SHA-256.
 type folderLists map[string]filelist.List
 
+// maxListed limits the files and folders in all lists of one request, which are in memory together.
+const maxListed = 3 * filelist.MaxFiles
+
+var errTooManyListed = fmt.Errorf("%w: all folders and collections of one request have more than %d files and folders",
+	command.ErrTooLarge, maxListed)
+
+func (lists folderLists) check() error {
+	total := 0
+	for _, list := range lists {
+		total += len(list)
+	}
+	if total > maxListed {
+		return errTooManyListed
+	}
+	return nil
+}
+
 // add makes in the input for a list.
 func (lists folderLists) add(in *command.Input, list filelist.List) {
 	text, items := list.Text(), list.Items()
@@ -75,9 +92,10 @@ func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelis
 		return fmt.Errorf("store the list of a folder: %w", err)
 	}
 	var files []*command.File
+	seen := map[string]bool{"": true} // folders have no hash
 	for _, e := range list {
-		if !filelist.IsFolder(e.Path) {
-			files = append(files, &command.File{Sha256: e.SHA256, Size: e.Size})
+		if !seen[e.SHA256] {
+			files, seen[e.SHA256] = append(files, &command.File{Sha256: e.SHA256, Size: e.Size}), true
 		}
 	}
 	for part := int32(0); part == 0 || len(files) > 0; part++ {
@@ -129,6 +147,9 @@ func (s *Service) collectionInput(
 	lists.add(in, list)
 	return in, nil
 }
+
+// FolderMemory returns about how many bytes the open tar file of a folder needs.
+func FolderMemory(f *command.Folder) int64 { return 4 * f.ListSize }
 
 // openFolder opens an input that is a folder or a collection, as a tar file.
 func (s *Service) openFolder(j *Job, in *command.Input) (*File, error) {

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func (s *Service) inputFiles(
 	var files []*command.Input
 	for _, ref := range in.References {
 		found, err := s.input(ctx, p, declared, ref, uploads, lists)
-		if err != nil {
+		if err = cmp.Or(err, lists.check()); err != nil {
 			return nil, err
 		}
 		files = append(files, found...)

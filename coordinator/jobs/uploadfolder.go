@@ -31,7 +31,7 @@ func (u *Uploads) PutFolder(
 		return err
 	}
 
-	return filelist.ReadTar(archive, name, func(e *filelist.Entry, r io.Reader) error {
+	list, err := filelist.ReadTar(archive, name, func(e *filelist.Entry, r io.Reader) error {
 		if totalLimit -= e.Size; e.Size > fileLimit || totalLimit < 0 {
 			return fmt.Errorf("%.200s: %w", e.Path, content.ErrTooLarge)
 		}
@@ -49,6 +49,13 @@ func (u *Uploads) PutFolder(
 		work.Go(func() error { return put(e, bytes.NewReader(data)) })
 		return failed.Err()
 	}, work.Wait)
+	if err != nil {
+		return nil, err
+	}
+	if u.listed += len(list); u.listed > maxListed {
+		return nil, errTooManyListed
+	}
+	return list, u.reserve(int64(len(list.Text())))
 }
 
 // tarSource marks the errors of a file in a tar file, which the client caused.

@@ -22,6 +22,7 @@ type Uploads struct {
 	owner   string
 	max     int64 // bytes of the user's files; 0: no limit
 	left    int64 // -1: not read yet
+	listed  int   // entries of the folders so far
 	holding sync.Mutex
 	holds   []func()
 }

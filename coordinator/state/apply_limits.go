@@ -33,7 +33,7 @@ func StoredBytes(j *Job) int64 {
 func inputBytes(inputs []*command.Input) (sum int64) {
 	for _, in := range inputs {
 		if in.Sha256 != "" {
-			sum += in.Size
+			sum += in.Size + in.GetFolder().GetListSize()
 		}
 	}
 	return sum

@@ -16,9 +16,10 @@ const MaxOutputFiles = filelist.MaxFiles
 
 // WorkFolder is the working directory of a job that has ended.
 type WorkFolder struct {
-	FS     fs.FS    // should accept names that are not UTF-8
-	Paths  []string // absolute paths at which the code saw it, for the targets of links
-	Inputs []string // paths of read-only inputs that the definition does not fix
+	FS      fs.FS             // should accept names that are not UTF-8
+	Paths   []string          // absolute paths at which the code saw it, for the targets of links
+	Inputs  map[string]bool   // has the paths of all inputs and of their content; nil if they are not known
+	Endings map[string]string // the path of each input that keeps its ending
 }
 
 // Match has what was found for one output.
@@ -157,7 +158,7 @@ func (found *Match) leaveOut(p, why string) { found.LeftOut = append(found.LeftO
 // skipGiven reports whether a path is not the code's to deliver. It names files that the code added to an input.
 func (m *matcher) skipGiven(c candidate, found *Match) bool {
 	in := m.inputOf(c.path)
-	if in != "" && c.info != nil && c.info.Mode().IsRegular() && c.info.Mode()&0o200 != 0 { // inputs are read-only
+	if in != "" && m.work.Inputs != nil && !m.work.Inputs[c.path] {
 		found.leaveOut(c.path, "it is in the place of input "+in)
 	}
 	return in != "" || m.given[c.path] || c.path == ReservedDir || strings.HasPrefix(c.path, ReservedDir+"/")
@@ -171,8 +172,8 @@ func (m *matcher) inputOf(p string) string {
 		switch {
 		case in.Writable:
 		case in.KeepEnding:
-			if i := slices.IndexFunc(m.work.Inputs, isAt); i >= 0 && path.Dir(m.work.Inputs[i]) == path.Dir(place) {
-				return path.Base(m.work.Inputs[i])
+			if actual := m.work.Endings[in.Name]; actual != "" && isAt(actual) {
+				return in.Name
 			}
 		case m.d.Format >= 2 || in.Unpack:
 			if isAt(place) {

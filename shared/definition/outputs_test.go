@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"fmt"
 	"io/fs"
 	"reflect"
 	"slices"
@@ -38,8 +39,9 @@ func TestOwnersOfPaths(t *testing.T) {
 	work := WorkFolder{Paths: []string{"/work"}, FS: fstest.MapFS{
 		"x.ms/run.log": {}, "x.ms/empty": {Mode: fs.ModeDir}, "a.log": {}, "best.log": link("/work/x.ms/../a.log"),
 		"far.log": link("/work-2/a.log"), "up.log": link("../work/a.log"), "via": link("x.ms"), "lib/given.py": {},
-		"in/given.log": {Mode: 0o444}, "in/added.log": {Mode: 0o644}, "own/changed.log": {Mode: 0o644}, "tmp/a/b": {},
+		"in/given.log": {}, "in/added.log": {}, "own/changed.log": {}, "tmp/a/b": {},
 	}}
+	work.Inputs = map[string]bool{"in": true, "in/given.log": true, "own": true, "own/changed.log": true}
 	const keys = `files = ["lib/given.py"]
 input = [{ name = "in", multiplicity = "*" }, { name = "own", multiplicity = "*", writable = true }]
 output = [
@@ -99,5 +101,17 @@ func TestLevels(t *testing.T) {
 	}
 	if want := 89; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
+	}
+}
+
+func TestLinksThatMultiplyFolders(t *testing.T) {
+	files := fstest.MapFS{"s/a.dat": {}}
+	for i := range 60 {
+		files[fmt.Sprint("s/", i)] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: []byte(".")}
+	}
+	d := withOutputs(t, "2", `output = [{ name = "a", main = true, file = "s/*/*/*/*/*/*.x", multiplicity = "*" }]`)
+	matches, err := d.MatchOutputs(WorkFolder{FS: files}, Values{})
+	if err != nil || len(matches[0].LeftOut) != 60 {
+		t.Errorf("got %v and %d paths that are left out, want each link once", err, len(matches[0].LeftOut))
 	}
 }

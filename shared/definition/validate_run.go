@@ -128,7 +128,10 @@ func (l *lint) checkPathConflicts(d *Definition) {
 		isChangedInput := func(in Input) bool {
 			return in.Writable && strings.HasPrefix(o.File+"/", strings.TrimSuffix(in.File, "/")+"/")
 		}
-		if o.File != "" && !isPattern(o.File) && !slices.ContainsFunc(d.Inputs, isChangedInput) {
+		if j := slices.IndexFunc(d.Inputs, func(in Input) bool { return in.File == o.File && !in.Writable }); j >= 0 {
+			l.add(fmt.Sprintf("output[%d].file", i), "%q is already the path of input %s; if the code changes it, give the "+
+				"input writable = true", clip(o.File), d.Inputs[j].Name)
+		} else if o.File != "" && !isPattern(o.File) && !slices.ContainsFunc(d.Inputs, isChangedInput) {
 			add(fmt.Sprintf("output[%d].file", i), o.File, "output "+o.Name)
 		}
 	}

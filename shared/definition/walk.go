@@ -17,6 +17,8 @@ const (
 	unreadable   = "it cannot be read"
 	leadsOutside = "it is a link that leads out of the working folder"
 	leadsNowhere = "it is a link that leads to no file"
+	leadsBack    = "it is a link to a folder that contains it"
+	behindLinks  = "too much was searched behind links already"
 )
 
 // maxLinks is how many links one path may have, as in Linux.
@@ -160,10 +162,11 @@ func comparePaths(a, b string) int {
 // globber searches for one pattern.
 type globber struct {
 	*walker
-	parts     []string
-	isPattern bool
-	visited   map[visit]bool // with several "**", there are many ways to the same folder
-	found     []candidate
+	parts       []string
+	isPattern   bool
+	visited     map[visit]bool // with several "**", there are many ways to the same folder
+	found       []candidate
+	behindLinks int // entries that were read there; links can multiply a small tree beyond all limits
 }
 
 type visit struct {
@@ -185,7 +188,14 @@ func (g *globber) search(folder candidate, part int) {
 		}
 		return
 	}
-	entries, problem := g.list(folder)
+	var entries []candidate
+	problem := behindLinks
+	if folder.real == folder.path || g.behindLinks <= 2*MaxOutputFiles {
+		entries, problem = g.list(folder)
+	}
+	if folder.real != folder.path {
+		g.behindLinks += len(entries)
+	}
 	if problem != "" {
 		g.found = append(g.found, candidate{path: folder.path, real: folder.real, problem: problem})
 		return
@@ -207,7 +217,10 @@ func (g *globber) search(folder candidate, part int) {
 // descend continues with something that matches the parts before a number.
 func (g *globber) descend(c candidate, part int) {
 	if part < len(g.parts) && c.info != nil && c.info.Mode()&fs.ModeSymlink != 0 {
-		c = g.follow(c)
+		link := c
+		if c = g.follow(link); c.problem == "" && (c.real == "." || strings.HasPrefix(link.real, c.real+"/")) {
+			c = candidate{path: link.path, real: link.real, problem: leadsBack}
+		}
 	}
 	switch {
 	case part < len(g.parts) && c.problem == leadsNowhere:

@@ -103,6 +103,11 @@ func TestTar(t *testing.T) {
 	if diff := cmp.Diff(list, got); err != nil || diff != "" {
 		t.Errorf("read again: %v (-want +got):\n%s", err, diff)
 	}
+	for size := 0; size < len(whole); size += tarBlock / 2 {
+		if got, err := readTar(bytes.NewReader(whole[:size])); err == nil {
+			t.Errorf("the first %d of %d bytes give %v, want an error", size, len(whole), got)
+		}
+	}
 }
 
 func TestTarsOfOthers(t *testing.T) {
@@ -120,6 +125,7 @@ func TestTarsOfOthers(t *testing.T) {
 		"twice":            {[]tar.Header{{Name: "f"}, {Name: "f"}}, ErrBadPath},
 		"file and folder":  {[]tar.Header{{Name: "f"}, {Name: "f.x"}, {Name: "f/g"}}, ErrBadPath},
 		"link":             {[]tar.Header{{Name: "f", Typeflag: tar.TypeSymlink, Linkname: "g"}}, ErrBadTar},
+		"sparse":           {[]tar.Header{{Name: "f", Typeflag: tar.TypeGNUSparse, Format: tar.FormatGNU}}, ErrBadTar},
 		"too many":         {many, ErrTooMany},
 	} {
 		var b bytes.Buffer
@@ -128,6 +134,9 @@ func TestTarsOfOthers(t *testing.T) {
 			if err := w.WriteHeader(&h); err != nil {
 				t.Fatal(err)
 			}
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
 		}
 		list, err := readTar(&b)
 		if !errors.Is(err, c.want) || err == nil && len(list) != 2 {

@@ -51,7 +51,7 @@ func NewTar(entries []Entry, root string, open func(Entry) (File, error)) (*Tar,
 		if err != nil {
 			return nil, err
 		}
-		end := t.starts[len(t.entries)] + int64(len(header)) + (e.Size+tarBlock-1)/tarBlock*tarBlock
+		end := t.starts[len(t.entries)] + int64(len(header)) + padded(e.Size)
 		t.entries, t.starts = append(t.entries, e), append(t.starts, end)
 	}
 	return t, nil
@@ -157,7 +157,7 @@ func (t *Tar) Close() error {
 // ReadTar returns the list of a tar file as the content of a folder with a name. store gets each file. It must set the
 // SHA256 of the entry, at the latest when wait returns, which is called once at the end.
 func ReadTar(r io.Reader, name string, store func(*Entry, io.Reader) error, wait func() error) (List, error) {
-	found, err := readEntries(tar.NewReader(r), name, store)
+	found, err := readEntries(&counter{Reader: r}, name, store)
 	if err = errors.Join(wait(), err); err != nil {
 		return nil, err
 	}
@@ -177,9 +177,27 @@ func ReadTar(r io.Reader, name string, store func(*Entry, io.Reader) error, wait
 	return New(entries)
 }
 
-func readEntries(archive *tar.Reader, name string, store func(*Entry, io.Reader) error) (found []*Entry, _ error) {
-	for files := 0; ; {
+// counter counts the bytes that are read.
+type counter struct {
+	io.Reader
+	n int64
+}
+
+func (c *counter) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.n += int64(n)
+	return n, err
+}
+
+func padded(size int64) int64 { return (size + tarBlock - 1) / tarBlock * tarBlock }
+
+func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (found []*Entry, _ error) {
+	for archive, files := tar.NewReader(r), 0; ; {
+		start := padded(r.n)
 		h, err := archive.Next()
+		if err == io.EOF && r.n < start+2*tarBlock { // package tar accepts that
+			return nil, fmt.Errorf("%w: it is cut off, because it has no end mark", ErrBadTar)
+		}
 		if err == io.EOF {
 			return found, nil
 		}
@@ -195,14 +213,17 @@ func readEntries(archive *tar.Reader, name string, store func(*Entry, io.Reader)
 			return nil, fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 
-		switch h.Typeflag {
-		case tar.TypeDir:
+		switch {
+		case h.Typeflag == tar.TypeDir:
 			e.Path += "/"
-		case tar.TypeReg, tar.TypeGNUSparse:
+		case isSparse(h): // a few bytes could fill the disk
+			return nil, fmt.Errorf("%w: %.200q is stored as a sparse file; pack it without --sparse", ErrBadTar, h.Name)
+		case h.Typeflag == tar.TypeReg:
 			e.Size = h.Size
 			files++
 		default:
-			return nil, fmt.Errorf("%w: %.200q is a link or a special file", ErrBadTar, h.Name)
+			return nil, fmt.Errorf("%w: %.200q is stored as a link or a special file; "+
+				"tar --dereference --hard-dereference packs links as files", ErrBadTar, h.Name)
 		}
 		if found = append(found, e); files > MaxFiles || len(found)-files > MaxFiles {
 			return nil, ErrTooMany
@@ -213,4 +234,13 @@ func readEntries(archive *tar.Reader, name string, store func(*Entry, io.Reader)
 			}
 		}
 	}
+}
+
+func isSparse(h *tar.Header) bool {
+	for key := range h.PAXRecords {
+		if strings.HasPrefix(key, "GNU.sparse.") {
+			return true
+		}
+	}
+	return h.Typeflag == tar.TypeGNUSparse
 }

@@ -42,6 +42,9 @@ type Facts struct {
 	Notes []string `json:"notes,omitempty"`
 }
 
+// InputNote begins each note that can name an input's files. Not every reader of a job may know them.
+const InputNote = "input"
+
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not
 // use secret parameters in templates.
 type Config struct {

@@ -16,6 +16,7 @@ import (
 
 // inputFolder is a folder of this machine that is sent as an input.
 type inputFolder struct {
+	root    string // absolute, without links
 	entries []filelist.Entry
 	paths   map[string]string // on this machine, by the path of the entry
 	notify  func(format string, args ...any)
@@ -27,8 +28,11 @@ func (a *App) openInputFolder(dir string) (archive *filelist.Tar, name string, e
 		return nil, "", err
 	}
 	f := &inputFolder{paths: map[string]string{}, notify: a.notify}
+	if f.root, err = filepath.EvalSymlinks(name); err != nil {
+		return nil, "", err
+	}
 	name = f.storedName(name)
-	if err := f.add(dir, name, nil); err != nil {
+	if err := f.add(f.root, name, nil); err != nil {
 		return nil, "", err
 	}
 	list, err := filelist.New(f.entries)
@@ -43,7 +47,7 @@ func (a *App) openInputFolder(dir string) (archive *filelist.Tar, name string, e
 
 // add adds a file, or a folder with its content. above has the folders in which it is.
 func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
-	info, err := os.Stat(local)
+	info, err := f.stat(local)
 	switch {
 	case err != nil:
 		return err
@@ -71,6 +75,22 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 		err = f.add(inside, stored+"/"+f.storedName(inside), append(above, info))
 	}
 	return err
+}
+
+// stat follows a link, and tells the user if that leaves the folder.
+func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
+	info, err := os.Lstat(local)
+	if err != nil || info.Mode()&fs.ModeSymlink == 0 {
+		return info, err
+	}
+	target, err := filepath.EvalSymlinks(local)
+	if err != nil {
+		return nil, fmt.Errorf("%q is a link that leads to no file; correct or remove it", local)
+	}
+	if inside, err := filepath.Rel(f.root, target); err != nil || !filepath.IsLocal(inside) {
+		f.notify("Warning: %q is a link that leads out of the folder. %q is sent in its place.", local, target)
+	}
+	return os.Stat(local)
 }
 
 // storedName returns the name under which a file or folder is sent.

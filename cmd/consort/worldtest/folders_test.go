@@ -168,6 +168,11 @@ func inputsKeepTheirNames(u *user) {
 		u.Errorf("answer.txt has the type %s, want text/plain", got)
 	}
 
+	added := u.runLine("cp frames/*.fits frames/copy.cal", "-f", "frames=@"+dir+"/J0437+4715.fits")
+	if notes := fmt.Sprint(u.job(added).Notes); !strings.Contains(notes, `input frames: "frames/copy.cal"`) {
+		u.Errorf("the notes are %s, want the copy that the code put among its inputs", notes)
+	}
+
 	twins := writeTree(u.T, "", map[string]string{"g.fits": "same", "r.fits": "same"})
 	for _, name := range []string{"g.fits", "r.fits"} {
 		u.wantText(u.runLine(`echo "$@" >answer.txt`, "--reuse", "-f", "frames=@"+twins+"/"+name), "frames/"+name+"\n")
@@ -191,6 +196,14 @@ func foldersAreRefused(u *user) {
 			u.Errorf("a folder for format 1: got %q, want the reason", messages)
 		}
 	}
+	if err := os.Symlink("/bin/sh", filepath.Join(dir, "far")); err != nil {
+		u.Fatal(err)
+	}
+	_, messages := u.cli(0, "job", "submit", "folders", "--draft", "-p", "line=true", "-f", "store=@"+dir)
+	if !strings.Contains(messages, "leads out of the folder") {
+		u.Errorf("a link in a folder: got %q, want a warning", messages)
+	}
+
 	s := submission("folders", "line", "true")
 	s.Uploads = []userapi.Upload{upload("store", "obs.ms", []byte("no tar file"))}
 	s.Uploads[0].Content = userapi.Folder{ReaderAt: s.Uploads[0].Content}

@@ -14,6 +14,7 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
+	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 )
 
@@ -181,4 +182,35 @@ func encodeRFC8187(s string) string {
 		b.WriteByte(hex[c&15])
 	}
 	return b.String()
+}
+
+// SendLargeFile is SendFile for a file that needs memory while it is open. That is reserved first.
+func SendLargeFile(c *fiber.Ctx, memory int64, open func() (*jobs.File, error)) error {
+	reserved, err := ReserveZipMemory(c, memory)
+	if err != nil {
+		return err
+	}
+	f, err := open()
+	if err != nil {
+		reserved.Release()
+		return err
+	}
+	f.Reader = content.NewReader(reservedFile{f.Reader, reserved}, f.Size)
+	return SendFile(c, f)
+}
+
+type reservedFile struct {
+	content.Source
+	memory *Reservation
+}
+
+func (f reservedFile) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.Source.ReadAt(p, offset)
+	f.memory.CountSent(n)
+	return n, err
+}
+
+func (f reservedFile) Close() error {
+	f.memory.Release()
+	return f.Source.Close()
 }

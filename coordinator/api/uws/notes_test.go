@@ -39,7 +39,7 @@ func wantNotes(t *testing.T, w *coordtest.World, token, job string, want ...stri
 
 func TestNotes(t *testing.T) {
 	w := coordtest.NewWorld(t)
-	facts := siteapi.Facts{Notes: []string{"left out: <b>.fits", "input data: a file was renamed to private.fits"}}
+	facts := siteapi.Facts{Notes: []string{"left out: <b>input.fits", "input data: a file was renamed to private.fits"}}
 	run := func(pairs ...string) string {
 		return w.CreateAs(coordtest.Alice, "probe", append(pairs, "PHASE", "RUN")...)
 	}

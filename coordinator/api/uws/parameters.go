@@ -45,30 +45,38 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	if !ok || declared == nil {
 		return httperror.NotFound("the job has no such parameter")
 	}
-	f, err := h.Jobs.OpenInput(j, declared.Name, n)
+	in := nthInput(j, declared.Name, n)
+	open := func() (*jobs.File, error) {
+		f, err := h.Jobs.OpenInput(j, declared.Name, n)
+		if err == nil {
+			h.linkProvenance(c, prov.InputID(&prov.Input{
+				SHA256: in.Sha256, Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult,
+			}))
+		}
+		return f, err
+	}
+	if folder := in.GetFolder(); folder != nil {
+		return response.SendLargeFile(c, jobs.FolderMemory(folder), open)
+	}
+	f, err := open()
 	if err != nil {
 		return err
-	}
-	if node, ok := inputNode(j, declared.Name, n); ok {
-		h.linkProvenance(c, node)
 	}
 	return response.SendFile(c, f)
 }
 
-// inputNode returns the provenance identifier of the n-th file of an input, beginning with 0.
-func inputNode(j *jobs.Job, name string, n int) (prov.QName, bool) {
+// nthInput returns the n-th file of an input, beginning with 0, or nil.
+func nthInput(j *jobs.Job, name string, n int) *command.Input {
 	for _, in := range j.Spec.Inputs {
 		if in.Name != name {
 			continue
 		}
 		if n == 0 {
-			return prov.InputID(&prov.Input{
-				SHA256: in.Sha256, Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult,
-			}), true
+			return in
 		}
 		n--
 	}
-	return prov.QName{}, false
+	return nil
 }
 
 // postParameters changes parameters and inputs of a job that is PENDING (UWS 1.1, section 2.2.3.4).

@@ -1,0 +1,72 @@
+package attempt
+
+import (
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"consort/agent/jobfile"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// hasOpenPaths reports whether the job has inputs whose paths the definition does not fix.
+func (a *Attempt) hasOpenPaths(d *definition.Definition) bool {
+	return slices.ContainsFunc(a.lease.Inputs, func(in siteapi.Input) bool {
+		def := d.Input(in.Name)
+		return def != nil && (in.ListSize > 0 || def.Unpack || def.KeepEnding || def.KeepsNames())
+	})
+}
+
+// writeInputList stores which paths the working directory has when the inputs are placed, and returns the size of
+// that list. Afterwards, the code's files could not be told from them.
+func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err error) {
+	if !a.hasOpenPaths(d) {
+		return 0, nil
+	}
+	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
+	if err != nil {
+		return 0, err
+	}
+	defer work.Close()
+
+	var list []byte
+	err = fs.WalkDir(jobfile.FS(work), ".", func(p string, _ fs.DirEntry, err error) error {
+		list = append(append(list, p...), 0)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return int64(len(list)), a.dir.write(a.dir.ownFile(inputListFile), list)
+}
+
+// inputPaths returns the paths of the inputs, or nil if they are not known.
+func (a *Attempt) inputPaths(d *definition.Definition) map[string]bool {
+	paths := map[string]bool{}
+	if !a.hasOpenPaths(d) {
+		for _, in := range a.lease.Inputs {
+			if def := d.Input(in.Name); def != nil {
+				paths[def.File] = true
+			}
+		}
+		return paths
+	}
+
+	a.mu.Lock()
+	list := make([]byte, a.data.InputListSize)
+	a.mu.Unlock()
+	f, _, err := a.dir.open(a.dir.ownFile(inputListFile))
+	if err != nil { // an older agent has prepared the job
+		return nil
+	}
+	defer f.Close()
+	if _, err := io.ReadFull(f, list); err != nil || len(list) == 0 {
+		return nil
+	}
+	for p := range strings.SplitSeq(string(list), "\x00") {
+		paths[p] = true
+	}
+	return paths
+}
