@@ -177,15 +177,18 @@ func ReadTar(r io.Reader, name string, store func(*Entry, io.Reader) error, wait
 	return New(entries)
 }
 
-// counter counts the bytes that are read.
+// counter counts the bytes that are read, and the zeros at their end.
 type counter struct {
 	io.Reader
-	n int64
+	n, zeros int64
 }
 
 func (c *counter) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
-	c.n += int64(n)
+	if data := len(bytes.TrimRight(p[:n], "\x00")); data > 0 {
+		c.zeros = int64(-data)
+	}
+	c.n, c.zeros = c.n+int64(n), c.zeros+int64(n)
 	return n, err
 }
 
@@ -195,7 +198,7 @@ func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (
 	for archive, files := tar.NewReader(r), 0; ; {
 		start := padded(r.n)
 		h, err := archive.Next()
-		if err == io.EOF && r.n < start+2*tarBlock { // package tar accepts that
+		if err == io.EOF && min(r.n-start, r.zeros) < 2*tarBlock { // package tar accepts that
 			return nil, fmt.Errorf("%w: it is cut off, because it has no end mark", ErrBadTar)
 		}
 		if err == io.EOF {
