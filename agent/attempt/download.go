@@ -35,9 +35,9 @@ func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
 func (a *Attempt) download(ctx context.Context, in *input) error {
 	limits := fetchLimitsOf(in.def, in.permission)
 	var got staging.Download
-	err := a.retryDownload(ctx, in.Name, func() (err error) {
+	err := a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
 		got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, in.URL, limits.Rules)
-		return err
+		return got.Size, err
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -53,24 +53,28 @@ func (a *Attempt) download(ctx context.Context, in *input) error {
 }
 
 const (
-	// maxDownloadWait is how long a download is tried again after its first error.
+	// maxDownloadWait is how long a download is tried again after its first error or its last progress.
 	maxDownloadWait = time.Hour
+	// minProgress is how many bytes further than ever before a try must get to count as progress.
+	minProgress = 1 << 20
 	// maxMismatches is how often a file is fetched that does not have the size or digest that its server names.
 	maxMismatches = 3
 	// longTry is the time after which a try counts as a download again, and not as a part of the wait.
 	longTry = 30 * time.Second
 )
 
-// retryDownload calls try until it succeeds, fails for good, or maxDownloadWait is over.
-func (a *Attempt) retryDownload(ctx context.Context, input string, try func() error) error {
+// retryDownload calls try until it succeeds, fails for good, or maxDownloadWait is over. try returns how far
+// into the file it has got.
+func (a *Attempt) retryDownload(ctx context.Context, input string, try func() (int64, error)) error {
 	observe := retry.Observe(ctx)
 	defer observe(nil)
 	pause := retry.Backoff{First: time.Second, Max: 2 * time.Minute}
 	var end time.Time
+	var furthest int64
 
 	for tries, mismatches := 1, 0; ; tries++ {
 		running := time.AfterFunc(longTry, func() { observe(nil) })
-		err := try()
+		reached, err := try()
 		running.Stop()
 		if errors.Is(err, staging.ErrMismatch) {
 			if mismatches++; mismatches == maxMismatches {
@@ -81,10 +85,13 @@ func (a *Attempt) retryDownload(ctx context.Context, input string, try func() er
 		}
 
 		if end.IsZero() {
-			end = time.Now().Add(maxDownloadWait)
 			a.awaitedServers.Add(1)
 			defer a.awaitedServers.Add(-1)
 			a.rt.SlotFreed() // if the slot was released before, the site can now take one more job
+		}
+		if end.IsZero() || reached >= furthest+minProgress {
+			end, furthest, tries = time.Now().Add(maxDownloadWait), reached, 1
+			pause.Reset()
 		}
 		left, asked := time.Until(end), staging.RetryAfter(err)
 		switch {

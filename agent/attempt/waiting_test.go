@@ -68,9 +68,9 @@ func TestDownloadIsTriedForAnHour(t *testing.T) {
 	}{{io.ErrUnexpectedEOF, time.Hour}, {staging.ErrMismatch, 3 * time.Second}, {staging.ErrNoFile, 0}} {
 		reasons := watchReasons(t, func(ctx context.Context, a *Attempt) {
 			begun, waited := time.Now(), false
-			err := a.retryDownload(ctx, "image", func() error {
+			err := a.retryDownload(ctx, "image", func() (int64, error) {
 				waited = a.WaitsForServer()
-				return c.err
+				return 5 * minProgress, c.err // always cut at the same place
 			})
 			if took := time.Since(begun); !errors.Is(err, c.err) || took > c.most || took < c.most/2 {
 				t.Errorf("%v: got %v after %v, want it after up to %v", c.err, err, took, c.most)
@@ -84,6 +84,22 @@ func TestDownloadIsTriedForAnHour(t *testing.T) {
 			t.Errorf("reported %q, want %q and its end", reasons, want)
 		}
 	}
+}
+
+func TestDownloadWithProgressGoesOn(t *testing.T) {
+	watchReasons(t, func(ctx context.Context, a *Attempt) {
+		var reached int64
+		err := a.retryDownload(ctx, "image", func() (int64, error) {
+			time.Sleep(40 * time.Minute)
+			if reached += minProgress; reached < 10*minProgress {
+				return reached, io.ErrUnexpectedEOF
+			}
+			return reached, nil
+		})
+		if err != nil {
+			t.Errorf("after %d bytes: %v; want the whole file", reached, err)
+		}
+	})
 }
 
 func TestPageInPlaceOfData(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 // Download is a file from a URL that is in the cache.
 type Download struct {
 	SHA256 string
-	Size   int64
+	Size   int64  // after an error: how far the download has got
 	Scheme string // of the URL that had the file, after redirects
 	Target string // where redirects have led, without the query; empty: there were none
 	Name   string // that the source gives the file; not safe as a path; may be empty
@@ -58,6 +58,8 @@ func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rul
 	r := &remoteFile{cache: c, downloader: d, address: address, key: key, rules: rules}
 	if o.err = r.fetch(ctx); o.err == nil {
 		o.file, o.err = r.result(ctx)
+	} else if r.part != nil {
+		o.file.Size = r.part.n
 	}
 	if ctx.Err() == nil && !r.note.Version.Private {
 		l.last = o
