@@ -1,10 +1,12 @@
 package attempt
 
 import (
+	"cmp"
 	"io"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/cause"
 	"consort/shared/definition"
@@ -31,7 +33,10 @@ func (a *Attempt) general(message string) string {
 	if message == "" {
 		return ""
 	}
-	job := cause.Job{ID: a.lease.Job, Dirs: []string{string(a.dir)}, Nodes: a.facts().Node}
+	facts := a.facts()
+	job := cause.Job{ID: a.lease.Job, Dirs: []string{string(a.dir)}, Nodes: facts.Node}
+	job.End = cmp.Or(facts.Ended, time.Now())
+	job.Start = cmp.Or(facts.Started, job.End)
 	if dir, err := filepath.EvalSymlinks(string(a.dir)); err == nil {
 		job.Dirs = append(job.Dirs, dir)
 		slices.SortFunc(job.Dirs, func(a, b string) int { return len(b) - len(a) })

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -32,28 +33,53 @@ func (e Exit) Message() string {
 		signal = log.signal
 	}
 
-	said := terminal.Text(e.ErrorFile)
-	if said == "" && e.mayExplain(signal) {
-		said = cmp.Or(exception(log.own), last(log.own))
+	words, said := cmp.Or(exception(log.own), last(log.own)), terminal.Text(e.ErrorFile)
+	if signal != 0 {
+		return e.ofSignal(signal, log, said, words)
 	}
 
-	if signal != 0 {
-		return join("the code was ended by signal "+unix.SignalName(signal), said)
-	}
-	if m := notStarted.FindStringSubmatch(said); m != nil && (e.Status == 126 || e.Status == 127) {
+	message := cmp.Or(said, words)
+	if m := notStarted.FindStringSubmatch(message); m != nil && (e.Status == 126 || e.Status == 127) {
 		return fmt.Sprintf("the program %s could not be started: %s", m[1], notFound.Replace(m[2]))
 	}
-	return cmp.Or(said, join(fmt.Sprintf("the code ended with exit code %d", e.Status), log.problem))
+	message = cmp.Or(message, join(fmt.Sprintf("the code ended with exit code %d", e.Status), log.problem))
+
+	// Scripts end their helpers with TERM. KILL may also be the cause, because the kernel sends it for lack of memory.
+	if said == "" && (log.stopped == unix.SIGKILL || log.stopped == unix.SIGTERM && words == "") {
+		message += " (then a process was ended by signal " + unix.SignalName(log.stopped) + ")"
+	}
+	return message
 }
+
+// ofSignal is Message for a code that a signal may have ended. said is from its error file, words from its log.
+func (e Exit) ofSignal(signal syscall.Signal, log parts, said, words string) string {
+	name := unix.SignalName(signal)
+	if said == "" && log.signal == 0 && log.stopped == 0 { // the code may have chosen its status
+		either := fmt.Sprintf(" (exit code %d or signal %s)", e.Status, name)
+		if log.endsWithProblem {
+			return log.problem + either
+		}
+		if m := namedStatus.FindStringSubmatch(words); m != nil && m[1] == strconv.Itoa(e.Status) {
+			return words + either
+		}
+	}
+	if said == "" && e.mayExplain(signal, words) {
+		said = words
+	}
+	return join("the code was ended by signal "+name, said)
+}
+
+// namedStatus matches a number that a code gives its error.
+var namedStatus = regexp.MustCompile(`(?i)\b(?:status|code|error|errno|stop)[ =:#]+(\d+)\b`)
 
 // mayExplain reports whether the last words of a code may say why it ended. Some signals come without warning: what
 // the code printed before them is chance, and would make equal failures look different.
-func (e Exit) mayExplain(signal syscall.Signal) bool {
+func (e Exit) mayExplain(signal syscall.Signal, words string) bool {
 	switch signal {
 	case unix.SIGKILL, unix.SIGTERM:
 		return e.IsListed || e.IsMPI
 	case unix.SIGSEGV, unix.SIGBUS, unix.SIGILL, unix.SIGFPE, unix.SIGHUP, unix.SIGPIPE, unix.SIGXCPU, unix.SIGXFSZ:
-		return e.IsListed
+		return e.IsListed || errorLine.MatchString(words)
 	}
 	return true
 }
@@ -79,6 +105,15 @@ func last(lines []string) string {
 		}
 	}
 	return ""
+}
+
+// continued returns the first of some parts of a text, and after a colon also the next one.
+func continued(parts []string) string {
+	text := strings.TrimSpace(parts[0])
+	if len(parts) == 1 || !strings.HasSuffix(text, ":") {
+		return text
+	}
+	return text + " " + continued(parts[1:min(len(parts), 10)])
 }
 
 func join(message, detail string) string {

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"consort/shared/testenv"
 )
@@ -26,7 +27,21 @@ func TestMessage(t *testing.T) {
 		{255, "no stars", "no stars"},
 		{139, "WARNING: default configuration\n", bySignal + "SIGSEGV"},
 		{134, "a.c:3: Assertion `n' failed.\nAborted (core dumped)\n", bySignal + "SIGABRT: a.c:3: Assertion `n' failed."},
-		{1, "37%\nrun.sh: line 3: 28475 Killed                  fit a\n", bySignal + "SIGKILL"},
+		{1, "37%\nrun.sh: line 3: 28475 Killed                  fit a\n",
+			"37% (then a process was ended by signal SIGKILL)"},
+		{137, "37%\nKilled\n", bySignal + "SIGKILL"},
+		{2, "no table\nTerminated\n", "no table"},
+		{1, "Segmentation fault\nTerminated\n", bySignal + "SIGSEGV"},
+		{1, "no flat\nAborted\n", "no flat"},
+		{1, "Aborted\n", "the code ended with exit code 1: Aborted"},
+		{134, "Aborted\n", bySignal + "SIGABRT"},
+		{139, "FITSIO status = 139: x\n", "FITSIO status = 139: x (exit code 139 or signal SIGSEGV)"},
+		{139, "ERROR: no flat\n", bySignal + "SIGSEGV: ERROR: no flat"},
+		{139, "srun: error: Unable to create step\nread 139 stars\n", bySignal + "SIGSEGV"},
+		{1, traceback + "VerifyError: \nVerification reported errors:\nHDU 0:\n    Card 5:\n        bad\nNote: x\n",
+			"VerifyError: Verification reported errors: HDU 0: Card 5: bad"},
+		{1, "a.Error: x\n\tat a.B.c(B.java:1)\nCaused by: a.Cut: y\n\tat java.base/a.B.<init>(Native Method)\n" +
+			"\t... 14 more\n", "Caused by: a.Cut: y"},
 		{1, "Segmentation fault\nno result\n", "no result"},
 		{1, "Aborted because of clouds\n", "Aborted because of clouds"},
 		{3, "no WCS\nsrun: error: n1: tasks 0-1: Exited with exit code 3\n", "no WCS"},
@@ -80,6 +95,11 @@ func TestRealPrograms(t *testing.T) {
 		{[]string{"python3", "-c", "raise ExceptionGroup('g', [OSError()])"}, "ExceptionGroup: g (1 sub-exception)"},
 		{[]string{"python3", "-c", "x = ("}, "SyntaxError: '(' was never closed"},
 		{append(mpi, "echo no WCS >&2; exit 3"), "no WCS"},
+		{[]string{"sh", "-c", "tar xf nope.tar"}, "tar: nope.tar: Cannot open: No such file or directory"},
+		{[]string{"sh", "-c", `sleep 2 & trap "kill $!; wait $!" EXIT; echo no table >&2; exit 2`}, "no table"},
+		{[]string{"sh", "-c", "cp a"}, "cp: missing destination file operand after 'a'"},
+		{[]string{"stilts", "-debug", "tpipe", "in=nope.fits"},
+			`Caused by: java.io.FileNotFoundException: No file, URL or command "nope.fits"`},
 	} {
 		t.Run(c.argv[0], func(t *testing.T) {
 			t.Parallel()
@@ -97,8 +117,20 @@ func TestRealPrograms(t *testing.T) {
 	}
 }
 
+// TestProgramOfMpirunIsMissing: Open MPI then exits with a status above 128.
+func TestProgramOfMpirunIsMissing(t *testing.T) {
+	cmd := exec.Command(testenv.Need(t, "mpirun")[0], "--allow-run-as-root", "-n", "1", "/missing/program")
+	out, _ := cmd.CombinedOutput()
+	got := Exit{Status: cmd.ProcessState.ExitCode(), Stderr: out}.Message()
+	if strings.HasPrefix(got, bySignal) || !strings.Contains(got, "/missing/program") {
+		t.Errorf("after %q: got %q, want the name of the program", out, got)
+	}
+}
+
 func TestGeneral(t *testing.T) {
 	job := Job{ID: "01abc", Dirs: []string{"/w/01abc-2"}, Nodes: "n[01-03,7],sky.obs.example"}
+	job.Start = time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
+	job.End = job.Start.Add(time.Minute)
 	for message, want := range map[string]string{
 		"no '/w/01abc-2/work/in/a.fits' in /w/01abc-2/work":    "no 'in/a.fits' in .",
 		"no /consort/work/a.fits, /w/01abc-2/home/.rc":         "no a.fits, $HOME/.rc",
@@ -109,6 +141,11 @@ func TestGeneral(t *testing.T) {
 		"no sky on sky.obs.example":                            "no sky on NODE",
 		"fit[4711]: <Star at 0x7f3a12345678>":                  "fit: <Star at 0x…>",
 		"2026-01-02 03:04:05,678 - ERROR - no WCS":             "ERROR - no WCS",
+		"Error: 2026-01-02 03:04:05 SEVERE no table":           "Error: SEVERE no table",
+		"ERROR 2026-01-02 08:34:11,084 no stars":               "ERROR no stars",
+		"no log-2026-01-02T03:04:05Z.txt":                      "no log-TIME.txt",
+		"2019-01-02 03:04:05 is before 2026-01-02T01:10:00":    "2019-01-02 03:04:05 is before 2026-01-02T01:10:00",
+		"no /tmp/calib/flat.fits, /tmp/calib/tmpk2_x9abc":      "no /tmp/calib/flat.fits, /tmp/calib/tmpXXXX",
 		"cannot process 5 of /data/tmp/n02.fits, row[3]: 0x1f": "cannot process 5 of /data/tmp/n02.fits, row[3]: 0x1f",
 	} {
 		if got := job.General(message); got != want {

@@ -3,6 +3,7 @@ package cause
 import (
 	"regexp"
 	"strings"
+	"time"
 )
 
 // Job has what differs between two jobs that fail for the same cause.
@@ -10,7 +11,12 @@ type Job struct {
 	ID    string
 	Dirs  []string // the paths of the attempt's folder, longest first
 	Nodes string   // as batch systems list them: "n[1-3],m1"
+
+	Start, End time.Time // of its run
 }
+
+// randomName matches the temporary names of mktemp and Python.
+const randomName = `tmp\.[A-Za-z0-9]{10}|(?:tmp|pymp-)[a-z0-9_]{8}`
 
 // accidents are the parts of a message that differ from run to run, with their replacements.
 var accidents = []struct {
@@ -19,17 +25,16 @@ var accidents = []struct {
 }{
 	{regexp.MustCompile(`(?:/[\w.+-]+)*/(?:\.consort-[0-9a-f]+|consort-[\w-]+-\d+)/tmp\b`), "$$TMPDIR"}, // the wrapper's
 	{regexp.MustCompile(`(^|[\s'"(=])/consort/work/`), "$1"},                                            // a container
-	{regexp.MustCompile(`(^|[\s'"(=])/tmp/`), "$1$$TMPDIR/"},
-	{regexp.MustCompile(`(\$TMPDIR/[\w./-]*?)(?:tmp\.[A-Za-z0-9]{10}|(?:tmp|pymp-)[a-z0-9_]{8})`), "${1}tmpXXXX"},
+	{regexp.MustCompile(`(^|[\s'"(=])/tmp/(` + randomName + `)`), "$1$$TMPDIR/$2"},
+	{regexp.MustCompile(`((?:\$TMPDIR|/tmp)/[\w./-]*?)(?:` + randomName + `)`), "${1}tmpXXXX"},
 	{regexp.MustCompile(`(?i)\b(pid[ =:]+)\d+`), "${1}N"},
 	{regexp.MustCompile(`(^|: )([\w.-]+)\[\d+\]: `), "$1$2: "},
 	{regexp.MustCompile(`(: line \d+:) +\d{2,} `), "$1 "}, // bash, about a process
 	{regexp.MustCompile(`\b(at|address) 0x[0-9a-f]{8,16}\b`), "$1 0x…"},
-	{regexp.MustCompile(`(^|SIG[A-Z0-9]+: )\[?\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d[\d.,:+Z]*\]?(?: -)? +`), "$1"}, // a logger
 }
 
 // General removes from a message what belongs to only one job: its id, folders and nodes, temporary names, process
-// ids, addresses in memory, and the time in front of a line. So equal causes can be counted.
+// ids, addresses in memory, and times within its run. So equal causes can be counted.
 func (j Job) General(message string) string {
 	for _, dir := range j.Dirs {
 		message = strings.NewReplacer(
@@ -42,7 +47,42 @@ func (j Job) General(message string) string {
 	if j.ID != "" {
 		message = strings.ReplaceAll(message, j.ID, "$CONSORT_JOB")
 	}
-	return j.withoutNodes(message)
+	return j.withoutNodes(j.withoutStamps(message))
+}
+
+// stamp matches a time stamp, with its date and its time of day.
+const stamp = `(\d{4}[-/]\d\d[-/]\d\d)[ T/](\d\d:\d\d:\d\d)(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d| UTC)?`
+
+var (
+	stampAsWord = regexp.MustCompile(`(^| )\[?` + stamp + `\]?(?::| -)?(?: +|$)`)
+	stampInWord = regexp.MustCompile(`()` + stamp)
+)
+
+// withoutStamps removes the time stamps of loggers. Other times, such as those of observations, stay.
+func (j Job) withoutStamps(message string) string {
+	replace := func(pattern *regexp.Regexp, by string) {
+		message = pattern.ReplaceAllStringFunc(message, func(found string) string {
+			m := pattern.FindStringSubmatch(found)
+			at, err := time.Parse(time.DateTime, strings.ReplaceAll(m[2], "/", "-")+" "+m[3])
+			if err != nil || !j.ranAt(at) {
+				return found
+			}
+			return m[1] + by
+		})
+	}
+	replace(stampAsWord, "")
+	replace(stampInWord, "TIME")
+	return strings.TrimSpace(message)
+}
+
+// ranAt reports whether a clock in any time zone has shown a time during the run. Clocks may differ by a minute.
+func (j Job) ranAt(shown time.Time) bool {
+	for zone := -12 * time.Hour; zone <= 14*time.Hour; zone += 15 * time.Minute {
+		if at := shown.Add(-zone); at.After(j.Start.Add(-time.Minute)) && at.Before(j.End.Add(time.Minute)) {
+			return true
+		}
+	}
+	return false
 }
 
 var (

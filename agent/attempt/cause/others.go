@@ -13,6 +13,9 @@ type parts struct {
 	own     []string       // the lines of the code
 	problem string         // why a launcher or container could not start a program
 	signal  syscall.Signal // that a shell or launcher has reported after the code's last line
+	stopped syscall.Signal // likewise, by a shell, if it may have ended only a helper of the code
+
+	endsWithProblem bool // the code has printed nothing after problem
 }
 
 // ofOthers matches lines that programs around the code write.
@@ -24,6 +27,9 @@ var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`\[(?:mpiexec|proxy:[\d:]+)@`, `(?:Abort\(\d+\) on node .*)?application called MPI_Abort`, // MPICH
 	`Error termination\. Backtrace:`, `Backtrace for this error:`, `#\d+ +0x[0-9a-f]+ `, ` at \S+:\d+$`, // gfortran
 	`Execution halted$`, `Calls: `, // R
+	` +at [\w$./<>@-]+\([^()]*\)(?: ~?\[.*\])?$`, ` +\.\.\. \d+ (?:more|common frames omitted)$`, // Java
+	`tar: (?:Error is not recoverable|Exiting with failure status|Child returned status)`, // GNU tar
+	`Try .* --(?:help|usage)\W+ for more information`,                                     // GNU programs
 }, "|") + `)`)
 
 // mpiRule is the line before and after a message of Open MPI, and mpiMessage matches the text between them.
@@ -64,12 +70,18 @@ func split(lines []string) (p parts) {
 			if s := signals[strings.ToLower(report[1])]; s != syscall.SIGKILL && s != syscall.SIGTERM {
 				p.signal = cmp.Or(p.signal, s)
 			}
+		case line == "Aborted": // by dash after SIGABRT, or by a code that gives up
+			if len(p.own) == 0 {
+				p.problem = cmp.Or(p.problem, line)
+			}
+		case report != nil && (report[1] == "Terminated" || report[1] == "Killed"):
+			p.stopped = signals[strings.ToLower(report[1])]
 		case report != nil:
 			p.signal = signals[strings.ToLower(report[1])]
 		case isOfOthers && cannotStart.MatchString(line):
-			p.problem = strings.Join(strings.Fields(line), " ")
+			p.problem, p.endsWithProblem = strings.Join(strings.Fields(line), " "), true
 		case !isOfOthers && line != "":
-			p.own, p.signal = append(p.own, line), 0
+			p.own, p.signal, p.stopped, p.endsWithProblem = append(p.own, line), 0, 0, false
 		}
 	}
 	return p
@@ -84,6 +96,6 @@ func mpiBlock(lines []string) (text string, n int) {
 	if end == 0 || !slices.ContainsFunc(lines[1:end], mpiMessage.MatchString) {
 		return "", 0
 	}
-	text, _, _ = strings.Cut(strings.Join(lines[1:end], "\n"), "\n\n")
+	text = continued(strings.Split(strings.Join(lines[1:end], "\n"), "\n\n"))
 	return strings.ReplaceAll(text, "\n", " "), end + 1
 }

@@ -58,7 +58,7 @@ func exceptionOf(lines []string) string {
 	wasCaught := !topFrame.MatchString(lines[0])
 	switch {
 	case strings.HasSuffix(named, ":"):
-		return named + " " + strings.TrimSpace(after[0])
+		return continued(append([]string{named}, after...))
 	case errorLine.MatchString(final), wasCaught && !strings.HasPrefix(final, " "):
 		return ""
 	}
