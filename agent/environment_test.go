@@ -105,3 +105,17 @@ func TestLeftoversAtRunLimit(t *testing.T) {
 		t.Errorf("the notes are %q, want one about the ended processes", notes)
 	}
 }
+
+func TestLeftoversAtAbort(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.start()
+	ref := w.c.Queue(w.c.Lease(agenttest.Code("while :; do echo x >>answer.txt; sleep 0.1; done &")))
+	w.c.Wait(ref, "only the loop is left", func(agenttest.Job) bool {
+		return exists(w.state("attempts", folder(ref), "meta", "leftovers"))
+	})
+	w.c.Change(ref, func(j *agenttest.Job) { j.Phase = "ABORTED" })
+	if notes := strings.Join(w.c.WaitPhase(ref, "ABORTED").Facts.Notes, "\n"); !strings.Contains(notes, "left behind (") {
+		t.Errorf("the notes are %q, want one about the ended processes", notes)
+	}
+}

@@ -12,8 +12,8 @@ import (
 	"consort/shared/definition"
 )
 
-// launchFile in meta/ is emptied just before the code starts. So a module or container that fails is not taken for the
-// code, whose definition may even count that exit code as a success.
+// launchFile in meta/ is emptied just before the code starts. So a module, launcher or container that fails is not
+// taken for the code, whose definition may even count that exit code as a success.
 const launchFile = "launching"
 
 // launchedFile in meta/ has a line from each task: the size of standard error just before its start. What is before
@@ -36,7 +36,7 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 		return a.softwareFailure(err.Error())
 	}
 
-	if !launch.IsEmpty() {
+	if !launch.IsEmpty() || d.Run.Launcher != "" {
 		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
@@ -44,7 +44,7 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 	}
 	var launcher []string
 	if d.Run.Launcher != "" {
-		launcher = a.rt.Wrapper.MPI
+		launcher = slices.Concat(a.rt.Wrapper.MPI, batch.TaskCommand(a.dir.meta()))
 	}
 	p.Args = launch.Command(launcher, p.Args)
 	for i, report := range p.Reports {

@@ -1,10 +1,12 @@
 package attempt
 
 import (
+	"errors"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
@@ -32,5 +34,25 @@ func TestLinesBeforeLaunch(t *testing.T) {
 		if got := a.exitMessage(1, &definition.Definition{}); got != c[1] {
 			t.Errorf("after %q: got %q, want %q", c[0], got, c[1])
 		}
+	}
+}
+
+// TestBrokenLauncher: if no task has started, the site is the cause, not the code.
+func TestBrokenLauncher(t *testing.T) {
+	const said = "srun: error: Invalid MPI type"
+	a, d := newAttempt(t), &definition.Definition{}
+	a.rt.Wrapper.MPI, d.Run.Launcher = []string{"sh", "-c", "echo " + said + " >>../meta/stderr; exit 1"}, "mpi"
+	p := batch.Program{Args: []string{"true"}}
+	if err := a.addLaunch(t.Context(), &p, d, &Permission{}); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(p.Args[0], p.Args[1:]...)
+	cmd.Dir = a.dir.work()
+	_ = cmd.Run()
+
+	var f *Failure
+	err := a.failureOfExit(batch.Record{ExitCode: 1}, d)
+	if !errors.As(err, &f) || f.Class != definition.ClassSiteTransient || !strings.HasSuffix(f.Message, said) {
+		t.Errorf("got %#v, want the class site-transient and the launcher's error", err)
 	}
 }

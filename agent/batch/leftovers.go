@@ -16,6 +16,8 @@ import (
 const (
 	// leftoversFile exists if processes have outlived the code. It is empty unless the wrapper had to end them.
 	leftoversFile = "leftovers"
+	// taskLeftoversFile is like it, but exists only if a task of an MPI launcher had to end processes.
+	taskLeftoversFile = "task-leftovers"
 	// limitFile exists when the run limit is reached.
 	limitFile = "limit"
 )
@@ -35,20 +37,31 @@ func leftoversScript() string {
 	return strings.NewReplacer("@IDLE@", ticks(leftoverIdle), "@BUSY@", ticks(leftoverBusy)).Replace(leftoversText)
 }
 
+//go:embed task.sh
+var taskText string
+
+// TaskCommand returns the command to put between an MPI launcher and its program. It lets each task wait for the
+// processes that outlive it, as the wrapper in the folder dir does for the whole code.
+func TaskCommand(dir string) []string {
+	script := strings.NewReplacer("@DIR@", quote(dir), "@SIGNALS@", signalsText, "@LEFTOVERS@", leftoversScript())
+	return []string{"/bin/sh", "-c", script.Replace(taskText), "consort"}
+}
+
 // Leftovers are processes that had outlived the code, and were ended.
 type Leftovers struct {
 	Why   string   // idle, busy, or stopped: by a cancel or by the run limit
 	Names []string // of their programs; any bytes
 }
 
-// ReadLeftovers returns the processes that the wrapper in an attempt's folder has ended, or nil.
+// ReadLeftovers returns the processes that the wrapper in an attempt's folder or one of its tasks has ended, or nil.
 func ReadLeftovers(dir string) *Leftovers {
-	data, _, err := readMarker(dir, leftoversFile)
-	if err != nil || len(data) == 0 {
-		return nil
+	for _, name := range []string{taskLeftoversFile, leftoversFile} {
+		if data, _, err := readMarker(dir, name); err == nil && len(data) > 0 {
+			lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+			return &Leftovers{Why: lines[0], Names: lines[1:]}
+		}
 	}
-	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-	return &Leftovers{Why: lines[0], Names: lines[1:]}
+	return nil
 }
 
 // Reason says for people why the processes were ended.

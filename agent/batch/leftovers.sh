@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154,SC3013,SC3067 # a part of wrapper.sh; the shells of Linux have test -O and -ef
+# shellcheck shell=sh disable=SC2154,SC3013,SC3067 # a part of wrapper.sh and task.sh; Linux has test -O, -ef
 
 most_idle=@IDLE@ most_busy=@BUSY@ # in units of 10 ms
 
@@ -13,7 +13,7 @@ find_leftovers() {
 	others=
 	for process in /proc/[0-9]*; do
 		[ -O "$process" ] || continue
-		if [ "$process/fd/9" -ef "$dir/started" ] || [ "$process/fd/2" -ef "$stderr" ]; then
+		if [ "$process/fd/$mark_fd" -ef "$mark_file" ] || [ "$process/fd/2" -ef "$stderr" ]; then
 			found="$found $process"
 		else
 			others="$others $process/environ"
@@ -67,17 +67,22 @@ await_leftovers() {
 	done
 }
 
-# end_leftovers: gives processes that outlive the code time to finish, and ends those that remain. None of them must
-# write after the outputs are synced.
+# has_leftovers: whether there are any. It keeps their names, because a cancel may end them at any time.
+has_leftovers() {
+	[ -r /proc/uptime ] && find_leftovers || return 1
+	names=$(read_leftovers comm) || :
+}
+
+# end_leftovers FILE: gives the processes that were found time to finish. It ends those that remain, and names them in
+# the file. None of them must write after the outputs are synced.
 end_leftovers() {
 	why=
-	[ -r /proc/uptime ] && find_leftovers || return 0
-	command : >"$dir/leftovers"
 	await_leftovers
 	[ "$cause" != signal ] || why=${why:-stopped} # the batch system has sent TERM to them, too
 	[ -n "$why" ] || return 0
 
-	{ echo "$why" && read_leftovers comm | sort -u | head -n 20; } >"$dir/leftovers"
+	[ -z "$found" ] || names=$(read_leftovers comm) # otherwise that TERM has ended all
+	{ echo "$why" && echo "$names" | sort -u | head -n 20; } | cat >"$1"
 	for signal in TERM 0 0 0 0 0 0 0 0 0 KILL KILL KILL KILL KILL; do
 		for process in $found; do kill -s "$signal" "${process#/proc/}" 2>/dev/null; done
 		sleep 0.1 2>/dev/null

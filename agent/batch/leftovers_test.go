@@ -2,7 +2,9 @@ package batch
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -85,6 +87,57 @@ func TestLeftoversAreEnded(t *testing.T) {
 				t.Errorf("the process still runs: %q, %v", line, err)
 			}
 		})
+	}
+}
+
+// TestTask: the launcher sees the end of a task as without the shell around it, and the task has its files and
+// variables.
+func TestTask(t *testing.T) {
+	setLeftoverTimes(t, 200*time.Millisecond, time.Minute)
+	shells(t, func(t *testing.T, shell []string) {
+		for _, c := range []struct{ script, output, end, ended string }{
+			{`cat; cat <&9; echo "$dir $pid"; exit 3`, "input\npmi\na b\n", "exit status 3", ""},
+			{`kill -USR2 $$`, "", "signal: user defined signal 2", ""},
+			{`exit 147`, "", "exit status 147", ""},
+			{`trap 'echo got; exit 4' USR1; until [ "/proc/$PPID/fd/1" -ef /dev/null ]; do :; done
+kill -USR1 $PPID; while :; do :; done`, "got\n", "exit status 4", ""},
+			{`env -i sleep 600 &`, "", "exit status 0", "idle"},
+		} {
+			dir := t.TempDir()
+			args := slices.Concat(shell[1:], TaskCommand(dir)[1:], []string{"sh", "-c", c.script})
+			cmd := exec.Command(shell[0], args...)
+			pmi, w, err := os.Pipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _ = w.WriteString("pmi\n")
+			w.Close()
+			cmd.Stdin, cmd.ExtraFiles = strings.NewReader("input\n"), append(make([]*os.File, 6), pmi)
+			cmd.Env = []string{"PATH=/usr/bin:/bin", "dir=a", "pid=b"}
+			out, _ := cmd.CombinedOutput()
+			pmi.Close()
+
+			ended := ""
+			if left := ReadLeftovers(dir); left != nil {
+				ended = left.Why
+			}
+			if end := cmd.ProcessState.String(); string(out) != c.output || end != c.end || ended != c.ended {
+				t.Errorf("got %q, %s, ended %q; want %q", out, end, ended, c)
+			}
+		}
+	})
+}
+
+// TestTasksOfMpirun: a task ends neither other tasks nor their processes.
+func TestTasksOfMpirun(t *testing.T) {
+	setLeftoverTimes(t, 200*time.Millisecond, time.Minute)
+	a := newAttempt(t, testenv.Need(t, "sh"))
+	a.Args = slices.Concat(testenv.Need(t, "mpirun"), []string{"--allow-run-as-root", "--oversubscribe", "-n", "2"},
+		TaskCommand(a.dir), []string{"sh", "-c", `if [ "$OMPI_COMM_WORLD_RANK" = 0 ]; then sleep 600 & exit; fi
+until [ -s ../task-leftovers ]; do sleep 0.05; done; echo whole`})
+	e, ended := a.run(t), ReadLeftovers(a.dir)
+	if out := a.output(t); e.Status != 0 || out != "whole\n" || ended == nil || len(ended.Names) != 1 {
+		t.Errorf("status %d, output %q, ended %+v; want 0, the output of task 1, and sleep", e.Status, out, ended)
 	}
 }
 

@@ -212,10 +212,13 @@ func (p Program) script(dir string) string {
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@SESSION@", p.newSession(), "@LIMIT@", p.limitScript(),
+		"@SESSION@", p.newSession(), "@LIMIT@", p.limitScript(), "@SIGNALS@", signalsText,
 		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.Args),
 	).Replace(wrapperText)
 }
+
+//go:embed signals.sh
+var signalsText string
 
 //go:embed variables.sh
 var variablesText string

@@ -16,6 +16,7 @@ stdout=@STDOUT@
 stderr=@STDERR@
 tmp=@TMPDIR@
 mark=CONSORT_MARK=$job.$epoch.$$. # a variable that only the processes of the code have
+mark_fd=9 mark_file=$dir/started # and an open file
 pid=
 caught=
 cause=- # what ended the code, if it did not end by itself
@@ -110,17 +111,7 @@ killed_for_memory() {
 }
 
 @LEFTOVERS@
-forward() {
-	caught=$1
-	[ "$1" != TERM ] || cause=signal
-	[ -z "$pid" ] || kill -s "$1" "$pid" 2>/dev/null
-}
-trap 'forward TERM' TERM
-trap 'forward HUP' HUP
-trap 'forward USR1' USR1
-trap 'forward USR2' USR2
-trap 'forward XCPU' XCPU
-
+@SIGNALS@
 cd "$workdir" || finish 126 workdir
 command : <"$stdin" || finish 126 stdin
 command : >>"$stdout" || finish 126 stdout
@@ -133,22 +124,14 @@ command : >>"$stderr" || finish 126 stderr
 pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
-# A signal ends wait early, so wait again. If the code ended at the same moment, the first wait has returned its status,
-# and the second one returns 127, because there is no such process any more.
-before=
-while :; do
-	caught=
-	wait "$pid"
-	status=$?
-	[ -n "$caught" ] || break
-	before=$status
-done
-[ "$status" != 127 ] || [ -z "$before" ] || status=$before
-pid=
+await_code
 
 in_time=yes
 [ ! -e "$dir/limit" ] || in_time=
-end_leftovers
+if has_leftovers; then
+	command : >"$dir/leftovers"
+	end_leftovers "$dir/leftovers"
+fi
 [ -z "$watcher" ] || kill "$watcher" 2>/dev/null
 
 ! killed_for_memory || cause=out-of-memory

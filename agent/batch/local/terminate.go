@@ -41,6 +41,19 @@ func (s *System) terminate(j *job, p *process, gone <-chan struct{}, flushTime t
 	}
 }
 
+// interruptLeftovers sends TERM to a wrapper that waits for processes which have outlived the code, as batch systems
+// do at a cancel. Otherwise it would take their end for a complete one.
+func interruptLeftovers(j *job, leader *process) {
+	if !batch.HasLeftovers(j.Spec.Dir) || batch.HasEnded(j.Spec.Dir) {
+		return
+	}
+	for _, st := range processesOf(markOf(j.Spec), leader.pid) {
+		if leader.sandboxed && st.parent == leader.pid || !leader.sandboxed && st.pid == leader.pid {
+			st.signal(syscall.SIGTERM)
+		}
+	}
+}
+
 // ending is a job that is being ended. All processes get TERM, and after the grace KILL. The wrapper gets KILL last,
 // so that it can write the exit file.
 type ending struct {

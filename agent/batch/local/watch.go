@@ -57,6 +57,7 @@ func (s *System) awaitEnd(j *job, p *process, gone <-chan struct{}, limit <-chan
 		case <-s.ctx.Done():
 			return false
 		case <-j.cancelled:
+			interruptLeftovers(j, p)
 			return s.terminate(j, p, gone, flushGrace)
 		case <-limit:
 			if flushing {

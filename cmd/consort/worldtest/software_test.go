@@ -97,7 +97,7 @@ func (u *user) checkModules(dir string) {
 	job := u.run("sky")
 	u.wantReport(job, 0, "sky 2.2 at "+dir+"/bin/sky from module", "with modules sky/2 and 1 thread", "late line")
 	u.publishSky("tasks", "", ", nodes = 2, tasks = 2", `launcher = "mpi"`)
-	u.wantReport(u.run("tasks"), 1, "short TMPDIR", "cache-of-codes")
+	u.wantReport(u.run("tasks"), 1, "short TMPDIR", "cache-of-codes", "late line")
 	u.wantError(u.run("tasks", "fail", "true"), "no WCS in $TMPDIR/a")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), "sky 2.2")
 
@@ -145,7 +145,7 @@ func (u *user) checkContainer(dir string) {
 	const inImage = "sky 3.3 at /opt/sky/sky from image on sky-image"
 	u.wantReport(job, 0, inImage, "in /consort/work", "from the archive", "cache in /consort/home/.cache")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), digest, "sky 3.3")
-	u.wantReport(pinned, 1, inImage, "task 1")
+	u.wantReport(pinned, 1, inImage, "task 1", "late line")
 	if r := u.doctorOfSky(); !r.OK {
 		u.Errorf("%+v", r)
 	}
