@@ -90,6 +90,15 @@ func (c *Client) Download(ctx context.Context, dir *os.Root, d Download) (fetche
 	return true, nil
 }
 
+// IsIn reports whether a folder has the file, with the right content.
+func (d Download) IsIn(dir *os.Root) (bool, error) {
+	exists, err := isDownloaded(dir, d.Name, d)
+	if errors.Is(err, ErrExists) {
+		return false, nil
+	}
+	return exists, err
+}
+
 // isDownloaded reports whether the file exists with the right content. It returns ErrExists for another file that must
 // not be replaced.
 func isDownloaded(dir *os.Root, name string, d Download) (bool, error) {

@@ -14,6 +14,7 @@ import (
 	"consort/agent"
 	"consort/agent/attempt"
 	"consort/agent/policy"
+	"consort/shared/filelist"
 	"consort/shared/userapi"
 )
 
@@ -118,9 +119,7 @@ func (a *App) printTried(t *attempt.Tried) error {
 	for _, s := range t.Software {
 		facts = append(facts, [2]string{"software", s.Name + " " + s.Version})
 	}
-	for _, o := range t.Outputs {
-		facts = append(facts, [2]string{"output " + o.Name, o.Path + " (" + bytesText(o.Size) + ")"})
-	}
+	facts = append(facts, outputFacts(t.Outputs)...)
 	for _, note := range t.Notes {
 		facts = append(facts, [2]string{"note", note})
 	}
@@ -128,4 +127,23 @@ func (a *App) printTried(t *attempt.Tried) error {
 		facts = append(facts, [2]string{"not kept", path})
 	}
 	return a.printFacts(facts)
+}
+
+// outputFacts returns one line for each file of an output, and one for each folder with all its content.
+func outputFacts(outputs []attempt.TriedOutput) (facts [][2]string) {
+	lists := map[string]filelist.List{}
+	for _, o := range outputs {
+		lists[o.Name] = append(lists[o.Name], filelist.Entry{Path: o.Path, Size: o.Size})
+	}
+	for _, o := range outputs {
+		for _, item := range lists[o.Name].Items() {
+			about := bytesText(item.Size())
+			if filelist.IsFolder(item[0].Path) {
+				about = countFiles(int64(item.Files())) + ", " + about
+			}
+			facts = append(facts, [2]string{"output " + o.Name, item[0].Path + " (" + about + ")"})
+		}
+		delete(lists, o.Name)
+	}
+	return facts
 }

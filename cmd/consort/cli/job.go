@@ -263,7 +263,7 @@ func inputRows(inputs []userapi.Input) [][]string {
 		}
 		size := bytesText(i.Size)
 		if i.Folder {
-			size += fmt.Sprintf(" in %d files", i.Files)
+			size += " in " + countFiles(i.Files)
 		}
 		if i.SHA256 == "" { // a URL that was not fetched yet
 			size = ""

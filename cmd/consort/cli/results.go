@@ -21,13 +21,20 @@ func resultRows(results []userapi.Result) [][]string {
 	for i, r := range results {
 		file := r.FileName
 		if r.Folder {
-			file = fmt.Sprintf("%s/ (%d files)", r.FileName, r.Files)
+			file = fmt.Sprintf("%s/ (%s)", r.FileName, countFiles(r.Files))
 		} else if r.Collection {
-			file = fmt.Sprintf("%d files", r.Files)
+			file = countFiles(r.Files)
 		}
 		rows[i] = []string{r.ID, bytesText(r.Size), r.ContentType, r.SHA256, file}
 	}
 	return rows
+}
+
+func countFiles(n int64) string {
+	if n == 1 {
+		return "1 file"
+	}
+	return fmt.Sprintf("%d files", n)
 }
 
 func (a *App) resultsListCommand() *cobra.Command {
@@ -77,6 +84,9 @@ Every file is checked against its SHA-256. After an interruption, run the same c
 stopped. Existing files are only overwritten with --replace. Files keep their names. A message names each
 one that had to be changed.
 
+A folder that the code made gets its name only when it is whole, and is never merged with another one. If a different
+folder has that name, --replace replaces it, and removes what the result does not have.
+
 With filters, the results of each job go into a folder with its id, and all arguments are names of results.`,
 		`  consort job results get j01ke5nz -d out
   consort job results get j01ke5nz result
@@ -89,7 +99,7 @@ With filters, the results of each job go into a folder with its id, and all argu
 			return f.idsOrFilters(cmd, args)
 		}, func(cmd *cobra.Command, args []string) error { return a.getResults(cmd, &f, args) })
 	cmd.Flags().StringVarP(&f.dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
-	cmd.Flags().BoolVar(&f.replace, "replace", false, "overwrite existing files that have different content")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and folders that have different content")
 	must(cmd.MarkFlagDirname("dir"))
 	a.acceptFilters(cmd, &f.jobFilter)
 	return cmd

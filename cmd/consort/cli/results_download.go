@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"consort/shared/userapi"
@@ -55,16 +57,7 @@ func (a *App) fetchResults(
 	for _, r := range wanted {
 		f.meter.total += r.Size
 	}
-	for _, r := range wanted {
-		if r.Collection {
-			err = f.fetchCollection(ctx, r)
-		} else {
-			err = f.fetchSingle(ctx, r)
-		}
-		if err != nil {
-			break
-		}
-	}
+	err = f.fetchAll(ctx, wanted)
 	f.meter.clear()
 
 	if errors.Is(err, context.Canceled) {
@@ -73,58 +66,208 @@ func (a *App) fetchResults(
 	return f.files, err
 }
 
-func (f *resultDownload) fetchSingle(ctx context.Context, r userapi.Result) error {
-	d := f.download(f.names.add("", cmp.Or(r.FileName, r.ID)), r.URL, r.SHA256, r.Size)
-	fetched, err := f.client.Download(ctx, f.root, d)
-	if err != nil {
-		return err
-	}
-	return f.printPaths(f.finish(r, d, fetched))
+// plannedResult is a result with the local paths of its files.
+type plannedResult struct {
+	userapi.Result
+	path    string
+	files   []plannedFile  // in the order of the server
+	folders []*localFolder // the result itself, or those that are items of a collection
 }
 
-// fetchCollection fetches a collection into a folder. A result that is a folder has its own name, any other its id.
-func (f *resultDownload) fetchCollection(ctx context.Context, r userapi.Result) error {
-	name := r.ID
-	if r.Folder {
-		name = cmp.Or(r.FileName, r.ID)
-	}
-	folder, offset := f.names.add("", name), 0
-	for page, err := range f.client.MemberPages(ctx, f.job, r.ID) {
+type plannedFile struct {
+	userapi.Download
+	folder *localFolder // nil: it is in none
+	done   *fetchedFile
+}
+
+// filesPerStep is how many files of a collection are fetched before their paths are printed.
+const filesPerStep = 1000
+
+// fetchAll fetches results. It writes nothing if one of their folders is refused.
+func (f *resultDownload) fetchAll(ctx context.Context, wanted []userapi.Result) error {
+	var planned []*plannedResult
+	for _, r := range wanted {
+		p, err := f.plan(ctx, r)
 		if err != nil {
 			return err
 		}
-		for _, path := range page.Folders {
-			local := f.names.folder(folder, strings.TrimSuffix(strings.TrimPrefix(path, page.Root), "/"))
-			if err := f.root.MkdirAll(local, 0o777); err != nil {
-				return fmt.Errorf("create the folder %s: %w", local, err)
-			}
-		}
-		if err := f.fetchMembers(ctx, r, folder, page, offset); err != nil {
+		if err := f.checkFolders(ctx, p); err != nil {
 			return err
 		}
-		offset += len(page.Members)
+		planned = append(planned, p)
 	}
 
-	if r.Folder {
-		f.meter.clear()
-		f.app.notify("Result %s is the folder %s", r.ID, filepath.Join(f.dir, folder))
+	for _, p := range planned {
+		fetch := f.fetchSingle
+		if p.Collection {
+			fetch = f.fetchCollection
+		}
+		if err := fetch(ctx, p); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// fetchMembers fetches the files of one page. offset is the number of files in the pages before it.
-func (f *resultDownload) fetchMembers(
-	ctx context.Context, r userapi.Result, folder string, page *userapi.MemberList, offset int,
-) error {
-	files, done := make([]userapi.Download, len(page.Members)), make([]*fetchedFile, len(page.Members))
-	for i, m := range page.Members {
-		files[i] = f.download(f.names.file(folder, strings.TrimPrefix(m.Path, page.Root)), m.URL, m.SHA256, m.Size)
+// plan chooses the paths of a result. A file or a folder has its own name; another collection has its id.
+func (f *resultDownload) plan(ctx context.Context, r userapi.Result) (*plannedResult, error) {
+	name := cmp.Or(r.FileName, r.ID)
+	if r.Collection && !r.Folder {
+		name = r.ID
 	}
-	err := f.client.DownloadMembers(ctx, f.root, userapi.MemberDownloads{
-		Job: f.job, Result: r.ID, Offset: offset, Files: files,
-		Done: func(i int, fetched bool) { done[i] = f.finish(r, files[i], fetched) },
-	})
-	return errors.Join(err, f.printPaths(done...))
+	p := &plannedResult{Result: r, path: f.names.add("", name)}
+	if !r.Collection {
+		return p, nil
+	}
+
+	folders := map[string]*localFolder{} // by their paths
+	for page, err := range f.client.MemberPages(ctx, f.job, r.ID) {
+		if err != nil {
+			return nil, err
+		}
+		for _, remote := range slices.Sorted(slices.Values(page.Folders)) { // a folder comes before its content
+			local := f.names.folder(p.path, strings.TrimPrefix(remote, page.Root))
+			if folder := enclosingFolder(folders, local); folder != nil {
+				folder.add(local, nil)
+				continue
+			}
+			folders[local] = newLocalFolder(f.root, local)
+			p.folders = append(p.folders, folders[local])
+		}
+		for _, m := range page.Members {
+			d := f.download(f.names.file(p.path, strings.TrimPrefix(m.Path, page.Root)), m.URL, m.SHA256, m.Size)
+			folder := enclosingFolder(folders, d.Name)
+			p.files = append(p.files, plannedFile{Download: d, folder: folder})
+			if folder != nil {
+				folder.add(d.Name, &d)
+				folder.end = len(p.files)
+			}
+		}
+	}
+	return p, nil
+}
+
+func enclosingFolder(folders map[string]*localFolder, local string) *localFolder {
+	for local != "." && folders[local] == nil {
+		local = path.Dir(local)
+	}
+	return folders[local]
+}
+
+// checkFolders compares the folders of a result with what has their names.
+func (f *resultDownload) checkFolders(ctx context.Context, p *plannedResult) error {
+	for _, folder := range p.folders {
+		shown := filepath.Join(f.dir, folder.path)
+		if err := folder.compare(ctx); err != nil {
+			return fmt.Errorf("look at %s: %w", shown, err)
+		}
+		if folder.old != nil && !folder.isWhole && !f.replace {
+			return &advice{
+				fmt.Errorf("%s exists already, and differs from the result %s: %s", shown, p.ID, folder.old),
+				"Choose another folder with -d. Or use --replace, which also removes all that the result does not have.",
+			}
+		}
+	}
+	return nil
+}
+
+func (f *resultDownload) fetchSingle(ctx context.Context, p *plannedResult) error {
+	file := plannedFile{Download: f.download(p.path, p.URL, p.SHA256, p.Size)}
+	fetched, err := f.client.Download(ctx, f.root, file.Download)
+	if err != nil {
+		return err
+	}
+	f.finish(p, &file, fetched)
+	return f.printPaths(file)
+}
+
+func (f *resultDownload) fetchCollection(ctx context.Context, p *plannedResult) error {
+	for _, folder := range p.folders {
+		if !folder.isWhole {
+			if err := folder.begin(); err != nil {
+				return err
+			}
+		}
+	}
+
+	for from, printed := 0, 0; from == 0 || from < len(p.files); from += filesPerStep {
+		to := min(from+filesPerStep, len(p.files))
+		err := f.fetchMembers(ctx, p, from, to)
+		if err == nil {
+			err = f.finishFolders(p, to)
+		}
+		if err != nil {
+			return errors.Join(err, f.printPaths(p.files[printed:to]...))
+		}
+
+		before := printed
+		for printed < to && p.files[printed].isThere() {
+			printed++
+		}
+		if err := f.printPaths(p.files[before:printed]...); err != nil {
+			return err
+		}
+	}
+
+	if p.Folder {
+		f.app.notify("Result %s is the folder %s", p.ID, filepath.Join(f.dir, p.path))
+	}
+	return nil
+}
+
+// fetchMembers fetches the files with the indexes from to to-1, except those whose folder is there already.
+func (f *resultDownload) fetchMembers(ctx context.Context, p *plannedResult, from, to int) error {
+	for from < to {
+		var run []userapi.Download
+		for _, file := range p.files[from:to] {
+			if file.folder == nil {
+				run = append(run, file.Download)
+			} else if !file.folder.isWhole {
+				run = append(run, file.folder.inPart(file.Download))
+			} else {
+				break
+			}
+		}
+		if len(run) == 0 {
+			f.finish(p, &p.files[from], false)
+			from++
+			continue
+		}
+
+		err := f.client.DownloadMembers(ctx, f.root, userapi.MemberDownloads{
+			Job: f.job, Result: p.ID, Offset: from, Files: run,
+			Done: func(i int, fetched bool) { f.finish(p, &p.files[from+i], fetched) },
+		})
+		if err != nil {
+			return err
+		}
+		from += len(run)
+	}
+	return nil
+}
+
+// finishFolders finishes the folders that are whole when a number of files is fetched.
+func (f *resultDownload) finishFolders(p *plannedResult, fetched int) error {
+	for _, folder := range p.folders {
+		if folder.isWhole || folder.end > fetched {
+			continue
+		}
+		shown := filepath.Join(f.dir, folder.path)
+		if err := folder.finish(); err != nil {
+			return fmt.Errorf("write %s: %w", shown, err)
+		}
+		if folder.old == nil {
+			continue
+		}
+
+		message := "Replaced " + shown
+		if len(folder.old.extra) > 0 {
+			message += ", and removed from it " + somePaths(folder.old.extra)
+		}
+		f.meter.clear()
+		f.app.notify("%s", safeLine(message))
+	}
+	return nil
 }
 
 // download describes the download of a file, which moves the meter.
@@ -137,25 +280,30 @@ func (f *resultDownload) download(name, url, sha256 string, size int64) userapi.
 }
 
 // finish counts a file as complete. It may run several times in parallel.
-func (f *resultDownload) finish(r userapi.Result, d userapi.Download, fetched bool) *fetchedFile {
-	d.Progress(d.Size)
-	return &fetchedFile{
-		Result: r.ID, Path: filepath.Join(f.dir, d.Name), Size: d.Size, SHA256: d.SHA256, Fetched: fetched,
+func (f *resultDownload) finish(p *plannedResult, file *plannedFile, fetched bool) {
+	file.Progress(file.Size)
+	file.done = &fetchedFile{
+		Result: p.ID, Path: filepath.Join(f.dir, file.Name), Size: file.Size, SHA256: file.SHA256, Fetched: fetched,
 	}
 }
 
+// isThere reports whether the file is on the disk under its own path.
+func (file *plannedFile) isThere() bool {
+	return file.done != nil && (file.folder == nil || file.folder.isWhole)
+}
+
 // printPaths prints the paths of fetched files, or keeps them for the JSON output.
-func (f *resultDownload) printPaths(files ...*fetchedFile) error {
+func (f *resultDownload) printPaths(files ...plannedFile) error {
 	f.meter.clear()
 	raw, closeRaw := f.app.rawOutput()
 	out := bufio.NewWriter(raw)
 	for _, file := range files {
 		switch {
-		case file == nil: // it was not fetched, and the caller returns the error
+		case !file.isThere(): // the caller returns the error
 		case f.app.output == jsonFormat:
-			f.files = append(f.files, *file)
+			f.files = append(f.files, *file.done)
 		default:
-			fmt.Fprintln(out, file.Path)
+			fmt.Fprintln(out, file.done.Path)
 		}
 	}
 	return errors.Join(out.Flush(), closeRaw())

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"archive/tar"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/agent/attempt"
 	"consort/shared/userapi"
 )
 
@@ -25,6 +27,8 @@ type folderServer struct {
 	names            []string
 	tarFault         string // "missing", "cut", "wrong", or none
 	tars, singleGets atomic.Int64
+	isCollection     bool        // the folder is an item of a collection
+	refusesLast      atomic.Bool // its last file is not found
 }
 
 func newFolderServer(t *testing.T, tarFault string) *folderServer {
@@ -35,6 +39,7 @@ func newFolderServer(t *testing.T, tarFault string) *folderServer {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/v1/jobs/{id}", func(w http.ResponseWriter, _ *http.Request) {
 		result := userapi.Result{ID: "vis", Collection: true, Folder: true, FileName: "obs.ms", Files: int64(len(s.names))}
+		result.Folder = !s.isCollection
 		reply(w, userapi.Job{ID: fold, Phase: "COMPLETED", Results: []userapi.Result{result}})
 	})
 	mux.HandleFunc("GET /api/v1/jobs/{id}/results/vis/members", s.members)
@@ -42,6 +47,10 @@ func newFolderServer(t *testing.T, tarFault string) *folderServer {
 	mux.HandleFunc("GET /file/{n}", func(w http.ResponseWriter, r *http.Request) {
 		s.singleGets.Add(1)
 		n, _ := strconv.Atoi(r.PathValue("n"))
+		if s.refusesLast.Load() && n == len(s.names)-1 {
+			http.NotFound(w, r)
+			return
+		}
 		io.WriteString(w, s.names[n])
 	})
 	s.world = &world{t: t, Server: httptest.NewServer(mux)}
@@ -59,6 +68,9 @@ func (s *folderServer) members(w http.ResponseWriter, r *http.Request) {
 		list.Members = append(list.Members, userapi.Member{
 			Path: list.Root + name, URL: fmt.Sprint("http://", r.Host, "/file/", n), SHA256: sha(name), Size: int64(len(name)),
 		})
+	}
+	if s.isCollection {
+		list.Root = ""
 	}
 	reply(w, list)
 }
@@ -98,18 +110,29 @@ func (s *folderServer) fetch(dir string) {
 	for _, name := range s.names {
 		want["obs.ms/"+name] = name
 	}
-	got := map[string]string{}
+	if diff := cmp.Diff(want, readTree(s.t, dir)); diff != "" {
+		s.t.Errorf("the downloaded folder (-want +got):\n%s", diff)
+	}
+}
+
+// readTree returns the content of each file, "/" for a folder, and "->" with the target for a link.
+func readTree(t testing.TB, dir string) map[string]string {
+	t.Helper()
+	tree := map[string]string{}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
 		data := []byte("/")
-		if err == nil && !entry.IsDir() {
+		if target, notLink := os.Readlink(filepath.Join(dir, path)); notLink == nil {
+			data = []byte("->" + target)
+		} else if err == nil && !entry.IsDir() {
 			data, err = os.ReadFile(filepath.Join(dir, path))
 		}
-		got[path] = string(data)
+		tree[path] = string(data)
 		return err
 	})
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
-		s.t.Errorf("the downloaded folder: %v (-want +got):\n%s", err, diff)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return tree
 }
 
 func TestFolderResult(t *testing.T) {
@@ -121,7 +144,7 @@ func TestFolderResult(t *testing.T) {
 		}
 	}
 	s.fetch(dir)
-	wantRequests("into an empty folder", 3, 0)
+	wantRequests("into an empty folder", 2, 0)
 	s.fetch(dir)
 	wantRequests("again", 0, 0)
 
@@ -130,11 +153,104 @@ func TestFolderResult(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.fetch(dir)
+	if o := s.run("job", "results", "get", fold, "-d", dir, "--replace"); o.status != 0 {
+		t.Fatalf("--replace: got %+v, want status 0", o)
+	}
 	wantRequests("without three files", 1, 1)
+	s.fetch(dir)
 
 	if o := s.run("job", "results", "ls", fold); !strings.Contains(o.out, "obs.ms/ (306 files)") {
 		t.Errorf("ls: got %q, want the name of the folder", o.out)
+	}
+}
+
+// TestFolderIsNotMerged fetches a folder to a place where a different one is.
+func TestFolderIsNotMerged(t *testing.T) {
+	write := func(dir, name string) error { return os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o666) }
+	link := func(target, name string) error { return errors.Join(os.RemoveAll(name), os.Symlink(target, name)) }
+	for _, c := range []struct {
+		change           func(folder string) error
+		refusal, removed string
+	}{
+		{func(f string) error { return write(f, "chunk") }, `also has "chunk"`, `removed from it "chunk"`},
+		{func(f string) error { return write(f, "table.f2") }, `other content in "table.f2"`, ""},
+		{func(f string) error { return os.Remove(f + "/table.f2") }, `lacks "table.f2"`, ""},
+		{func(f string) error { return os.Mkdir(f+"/NEW", 0o777) }, `also has "NEW/"`, `removed from it "NEW/"`},
+		{func(f string) error { return link("../mine", f+"/SUB") }, `also has "SUB"`, `removed from it "SUB"`},
+		{func(f string) error { return link("mine", f) }, "is a file or a link", ""},
+	} {
+		for _, place := range []string{"obs.ms", "vis/out/obs.ms"} {
+			s, dir := newFolderServer(t, ""), t.TempDir()
+			s.names, s.isCollection = s.names[:22], place != "obs.ms"
+			get, folder := []string{"job", "results", "get", fold, "-d", dir}, filepath.Join(dir, place)
+			if o := s.run(get...); o.status != 0 {
+				t.Fatalf("%s: got %+v, want status 0", place, o)
+			}
+			if err := errors.Join(os.Mkdir(folder+"/../mine", 0o777), write(folder, "../mine/keep")); err != nil {
+				t.Fatal(err)
+			}
+			whole := readTree(t, dir)
+			if err := c.change(folder); err != nil {
+				t.Fatal(err)
+			}
+			changed := readTree(t, dir)
+
+			o := s.run(get...)
+			if diff := cmp.Diff(changed, readTree(t, dir)); o.status != 1 || !strings.Contains(o.err, c.refusal) || diff != "" {
+				t.Errorf("%s: got %+v, want a refusal with %q and no change:\n%s", place, o, c.refusal, diff)
+			}
+			o = s.run(append(get, "--replace")...)
+			if diff := cmp.Diff(whole, readTree(t, dir)); o.status != 0 || !strings.Contains(o.err, c.removed) || diff != "" {
+				t.Errorf("%s %s, --replace: got %+v, want %q and the result:\n%s", place, c.refusal, o, c.removed, diff)
+			}
+		}
+	}
+}
+
+func TestInterruptedFolder(t *testing.T) {
+	s, dir := newFolderServer(t, "missing"), t.TempDir()
+	s.names = s.names[:22]
+	s.refusesLast.Store(true)
+	o := s.run("job", "results", "get", fold, "-d", dir)
+	if _, err := os.Lstat(filepath.Join(dir, "obs.ms")); err == nil || o.status == 0 || o.out != "" {
+		t.Fatalf("got %+v, and %v for the folder; want an error, no paths and no folder", o, err)
+	}
+
+	s.refusesLast.Store(false)
+	s.singleGets.Store(0)
+	s.fetch(dir)
+	if n := s.singleGets.Load(); n != 1 {
+		t.Errorf("the second run fetched %d files, want only the missing one", n)
+	}
+}
+
+func TestFolderOfSeveralSteps(t *testing.T) {
+	s := newFolderServer(t, "")
+	for n := range filesPerStep {
+		s.names = append(s.names, fmt.Sprint("more", n))
+	}
+	s.fetch(t.TempDir())
+}
+
+func TestFolderWithOneFile(t *testing.T) {
+	results := resultRows([]userapi.Result{{Collection: true, Files: 1}, {Folder: true, FileName: "a", Files: 1}})
+	inputs := inputRows([]userapi.Input{{Folder: true, Files: 1, SHA256: sha("")}})
+	if got := fmt.Sprint(results, inputs); strings.Count(got, "1 file") != 3 || strings.Contains(got, "files") {
+		t.Errorf(`got %s, want "1 file" three times`, got)
+	}
+}
+
+func TestTryPrintsFolderAsOneLine(t *testing.T) {
+	got := outputFacts([]attempt.TriedOutput{
+		{Name: "ms", Path: "/w/a.ms/"}, {Name: "ms", Path: "/w/a.ms/EMPTY/"},
+		{Name: "ms", Path: "/w/a.ms/x", Size: 3}, {Name: "ms", Path: "/w/a.ms/y", Size: 4},
+		{Name: "ms", Path: "/w/b.ms", Size: 5}, {Name: "log", Path: "/w/a.ms/x", Size: 3},
+	})
+	want := [][2]string{
+		{"output ms", "/w/a.ms/ (2 files, 7 B)"}, {"output ms", "/w/b.ms (5 B)"}, {"output log", "/w/a.ms/x (3 B)"},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the lines of the outputs (-want +got):\n%s", diff)
 	}
 }
 
@@ -143,8 +259,8 @@ func TestFolderResultWithoutTar(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			s := newFolderServer(t, fault)
 			s.fetch(t.TempDir())
-			if s.tars.Load() != 3 || s.singleGets.Load() == 0 {
-				t.Errorf("%d tar files and %d single files were sent, want 3 and some", s.tars.Load(), s.singleGets.Load())
+			if s.tars.Load() != 2 || s.singleGets.Load() == 0 {
+				t.Errorf("%d tar files and %d single files were sent, want 2 and some", s.tars.Load(), s.singleGets.Load())
 			}
 		})
 	}
