@@ -33,6 +33,7 @@ func wantNotes(t *testing.T, w *coordtest.World, token, job string, want ...stri
 	}
 	page := w.GetAs(token, "/jobs/"+id).Text()
 	for _, note := range want {
+		note = strings.ToUpper(note[:1]) + note[1:]
 		coordtest.CheckHas(t, page, "<li>"+strings.NewReplacer("<", "&lt;", ">", "&gt;").Replace(note)+"</li>")
 	}
 }

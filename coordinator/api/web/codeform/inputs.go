@@ -303,6 +303,17 @@ func canUse(format int, in *definition.Input, out *command.Output) bool {
 	return (hasType || len(in.ContentType) == 0) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
 }
 
+// folderInput returns the name of the first input for which users may have a folder, or "". An input that asks for a
+// known type of file, such as CSV, is not meant for one.
+func folderInput(d *definition.Definition) string {
+	for _, in := range d.Inputs {
+		if d.FolderProblem(&in) == "" && accept(in.ContentType) == "" {
+			return in.Name
+		}
+	}
+	return ""
+}
+
 // inputField is an input as the form shows it.
 type inputField struct {
 	ID, Name, Title, About string

@@ -24,6 +24,7 @@ type formPage struct {
 	Earlier            *earlierJob
 	Problems           []formProblem
 	Inputs             []inputField
+	FolderInput        string  // name of an input for the hint about folders; "": no hint
 	Common, Advanced   []field // parameters
 	AdvancedOpen       bool
 	Label              field
@@ -84,6 +85,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		in := &f.code.Inputs[i]
 		p.Inputs = append(p.Inputs, a.inputs[in.Name].field(in, results[in.Name], errors[strings.ToLower(in.Name)]))
 	}
+	p.FolderInput = folderInput(f.code)
 	changes := f.changes(a)
 	for i := range f.code.Parameters {
 		param := &f.code.Parameters[i]

@@ -47,6 +47,7 @@ type inputFact struct {
 	Role, Name, URL string
 	Size            string // "" if it is not known yet
 	SHA256          string
+	IsFolder        bool   // its URL gives a tar file
 	JobURL          string // the job that made it
 	Retracted       string // why it should not be used
 }
@@ -141,6 +142,7 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		}
 		fact := inputFact{
 			id: in.ID, Role: in.Role, Name: cmp.Or(in.Name, in.URL, in.Role), SHA256: in.SHA256, URL: in.URL,
+			IsFolder: in.Collection,
 		}
 		if in.SHA256 != "" {
 			fact.Size = page.Bytes(in.Size)

@@ -113,6 +113,7 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		n.Title = fmt.Sprintf("The site %s has suspended the job", d.Site)
 		n.Text = joinSentences(d.Reason, "It continues by itself when its batch system allows it.")
 	case uws.Executing:
+		n.Title, n.Text = siteReason(d)
 		v.addSiteOffline(n, d)
 	case uws.Error:
 		n.Class, n.Title, n.Text = "error", cmp.Or(d.Failure.GetMessage(), d.Reason, "The job failed"), advice(d)
@@ -167,7 +168,21 @@ func (v *jobView) whyItWaits(d *jobData) (title, text string) {
 	if waits := v.Scheduler.Explain(d.Job.Job); waits != d.Reason {
 		return waits, "The job continues by itself when the file is back."
 	}
+	if d.Reason != "" {
+		return siteReason(d)
+	}
 	return "The site " + d.Site + " prepares the job", "It fetches the inputs and gives the job to its batch system."
+}
+
+// siteReason returns what the site does or waits for, and the error that causes it. Agents write this as
+// "paris: waits for input image: status 503". Both are empty if the job has no reason.
+func siteReason(d *jobData) (title, text string) {
+	doing, hasSite := strings.CutPrefix(page.PlainError(d.Reason), d.Site+": ")
+	title, cause, _ := strings.Cut(doing, ": ")
+	if hasSite {
+		title = "The site " + d.Site + " " + title
+	}
+	return title, joinSentences(cause)
 }
 
 func adviceHeld(d *jobData) string {

@@ -14,9 +14,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -347,4 +349,51 @@ func TestLinks(t *testing.T) {
 	if a := w.Get(link); a.Status != 404 {
 		t.Errorf("after the job was deleted: status %d", a.Status)
 	}
+}
+
+// TestLastingErrors checks that the page says what the site waits for, in each state of an attempt.
+func TestLastingErrors(t *testing.T) {
+	w := newJobWorld(t)
+	job, a := w.create("trial"), w.Site.TakeLease()
+	for _, c := range []struct{ state, reason, title, text string }{
+		{"staging", "paris: waits for input data: status 503", "The site paris waits for input data", "Status 503."},
+		{"staging", "the disk of the site is full", "The disk of the site is full", ""},
+		{"running", "paris: tries again after an error: no log", "The site paris tries again after an error", "No log."},
+		{"uploading", "paris: tries again after an error: no SFTP", "The site paris tries again after an error", "No SFTP."},
+	} {
+		report := siteapi.Report{State: c.state, Facts: siteapi.Facts{Reason: c.reason}}
+		if _, err := w.Site.Call(a.Path()+"/report", report, nil); err != nil {
+			t.Fatal(err)
+		}
+		coordtest.CheckHas(t, w.alice.Open(200, job), "<h2>"+c.title+"</h2>", c.text)
+	}
+}
+
+func TestFolderInputAndNotes(t *testing.T) {
+	w := newJobWorld(t, func(c *coordinator.Config) {
+		c.Definitions = append(c.Definitions, definitions.Folder{Name: "folders", FS: fstest.MapFS{
+			"flag/definition.toml": {Data: []byte(`format = 2
+name = "flag"
+version = "1"
+title = "Flag"
+input = [{ name = "ms", required = false }]
+output = [{ name = "all", main = true, file = "*.txt", multiplicity = "*" }]
+run = { command = ["/bin/true"] }`)},
+		}})
+	})
+	coordtest.CheckHas(t, w.alice.Open(200, "/codes/flag"), "consort job submit -f ms=@FOLDER")
+	checkLacks(t, w.alice.Open(200, "/codes/trial"), "FOLDER")
+
+	first, a := w.start("flag")
+	out := coordtest.Output{Output: "all", Path: "a.txt", ContentType: "text/plain", Data: []byte("1")}
+	a.Commit(siteapi.Facts{Notes: []string{"left out: b.txt"}}, out)
+	coordtest.CheckHas(t, w.alice.Open(200, first), "<li>Left out: b.txt</li>")
+	checkLacks(t, w.alice.Open(200, first), "1 files")
+
+	_, a = w.start("flag")
+	other := out
+	other.Path = "b.txt"
+	a.Commit(siteapi.Facts{}, out, other)
+	last := w.create("flag", "ms", "consort:"+a.Job+"/all")
+	coordtest.CheckHas(t, w.alice.Open(200, last), "<dd>folder ", `/parameters/ms">as a tar file</a>`)
 }

@@ -92,7 +92,9 @@ func (v *jobView) renderResults(ctx context.Context, d *jobData, hasLog bool) (s
 	if err != nil {
 		return "", err
 	}
-	r.Notes = d.Notes()
+	for _, note := range d.Notes() {
+		r.Notes = append(r.Notes, capitalise(note))
+	}
 	html, err := v.pages.Render("job", "results", r)
 	if err == nil {
 		v.resultsOf, v.results = key, html
@@ -178,6 +180,9 @@ func (v *jobView) resultView(
 
 func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output, r *resultView, show string) {
 	r.FileName = page.Number(o.Files) + " files"
+	if o.Files == 1 {
+		r.FileName = "1 file"
+	}
 	if o.Folder {
 		r.FileName = "folder " + o.FileName + ", " + r.FileName
 	}
