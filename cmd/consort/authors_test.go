@@ -45,6 +45,9 @@ func TestGuidesForAuthors(t *testing.T) {
 			if title == "Conda" && conda == "" {
 				testenv.Skip(t, "needs the environment of the recipe: name its folder in CONSORT_CONDA_PREFIX")
 			}
+			if title == "A Measurement Set" && exec.Command(python, "-c", "import casacore.tables").Run() != nil {
+				testenv.Skip(t, "needs python3-casacore")
+			}
 			run(t, recipe)
 		})
 	}
