@@ -55,7 +55,7 @@ func (b Build) build(dir string) error {
 func (p Programs) CopyTo(t testing.TB, dir string) Programs {
 	t.Helper()
 	// If this process wrote them, a child that another test starts meanwhile could keep them open and so unusable.
-	if err := run(exec.Command("install", p.Consort, p.Agent, dir)); err != nil {
+	if err := run(exec.Command("install", "-D", "-t", dir, p.Consort, p.Agent)); err != nil {
 		t.Fatal(err)
 	}
 	return programsIn(dir)
