@@ -60,7 +60,7 @@ func (s *session) serve(nch ssh.NewChannel) {
 		for r := range reqs {
 			ok := !started && r.Type == "subsystem" && string(r.Payload) == "\x00\x00\x00\x04sftp"
 			if r.WantReply && r.Reply(ok, nil) != nil {
-				return
+				break
 			}
 			if ok {
 				started = true
