@@ -126,7 +126,8 @@ func safePath(p string, inText bool) string {
 }
 
 // numberCopies gives files that want the same path the numbers 1, 2 and so on. An image and its side files, which
-// begin alike, get the same number: by their order if there are equally many of each, or else if they follow each other.
+// begin alike, get the same number: by their order if there are equally many of each, or else if they follow each
+// other.
 func numberCopies(named []*namedInput) {
 	families := map[string][]*namedInput{}
 	for _, n := range named {

@@ -48,7 +48,8 @@ func (a *Attempt) previousOutputs() (outputs []sentFile, ok bool) {
 		return nil, false
 	}
 	files, err := a.readManifest()
-	return files, err == nil && !slices.ContainsFunc(files, func(f sentFile) bool { return !filepath.IsLocal(f.localPath()) })
+	leadsOut := func(f sentFile) bool { return !filepath.IsLocal(f.localPath()) }
+	return files, err == nil && !slices.ContainsFunc(files, leadsOut)
 }
 
 func (a *Attempt) manifestSize() int64 {

@@ -15,25 +15,26 @@ import (
 
 // entryData is what this package stores in Entry.Data of the journal.
 type entryData struct {
-	Facts         siteapi.Facts     `json:"facts"`
-	MayRun        bool              `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
-	Adopted       bool              `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
-	EndedByAgent  *Failure          `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
-	Argv          []string          `json:"argv,omitempty"`          // command line of the code; never has secrets
-	Rule          int               `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
-	MaxOutput     int64             `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
-	AskedVersions []string          `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
-	ManifestSize  int64             `json:"manifestSize,omitempty"`  // bytes of manifestFile; 0: it was not written yet
-	UploadNode    string            `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
-	End           *batch.Record     `json:"end,omitempty"`           // nil: the job has not ended, or never ran
-	Placement     batch.Placement   `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
-	DataFolders   []string          `json:"dataFolders,omitempty"`   // see batch.Spec
+	Facts         siteapi.Facts   `json:"facts"`
+	MayRun        bool            `json:"mayRun,omitempty"`        // the batch system may have a job of the attempt
+	Adopted       bool            `json:"adopted,omitempty"`       // the journal was lost, and the attempt was found again
+	EndedByAgent  *Failure        `json:"endedByAgent,omitempty"`  // why the agent cancelled the job
+	Argv          []string        `json:"argv,omitempty"`          // command line of the code; never has secrets
+	Rule          int             `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
+	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
+	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
+	ManifestSize  int64           `json:"manifestSize,omitempty"`  // bytes of manifestFile; 0: it was not written yet
+	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
+	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
+	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
+	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
+	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
+	Failure       *Failure        `json:"failure,omitempty"`
+	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
+	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
+
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
-	CacheDir      string            `json:"cacheDir,omitempty"`      // see batch.Spec
-	Failure       *Failure          `json:"failure,omitempty"`
-	NoReport      bool              `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
-	Final         json.RawMessage   `json:"final,omitempty"`    // the last message; it must be the same each time
 }
 
 func (a *Attempt) stage() journal.Stage {

@@ -25,7 +25,7 @@ type folderMembers struct {
 	total int
 }
 
-// findInFolders returns the input whose folder has a file, or nil. With an error, it is the one whose list is unreadable.
+// findInFolders returns the input whose folder has a file, or nil. An error is about that input's list.
 func (s *Service) findInFolders(inputs []*command.Input, sha256 string) (*command.Input, error) {
 	for _, in := range inputs {
 		if in.Folder == nil {

@@ -156,7 +156,8 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 
 // checkSealed fails if the attempt has not sealed a file.
 func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
-	if folder, is := strings.CutSuffix(f.Path, "/"); is && f.SHA256 == "" && f.Size == 0 && uploads.CheckPath(folder) == nil {
+	folder, isFolder := strings.CutSuffix(f.Path, "/")
+	if isFolder && f.SHA256 == "" && f.Size == 0 && uploads.CheckPath(folder) == nil {
 		return nil
 	}
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {

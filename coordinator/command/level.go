@@ -37,7 +37,8 @@ func (c *Command) NeededLevel() uint32 {
 // usesFolders reports whether a command has something that only definitions of definition.LevelFolders lead to.
 func (c *Command) usesFolders() bool {
 	isNew := func(in *Input) bool { return in.GetNamed() || in.GetFolder() != nil }
-	manifest := cmp.Or(c.GetCommit().GetManifest(), c.GetFailAttempt().GetIncomplete(), c.GetCloseAttempt().GetIncomplete())
+	manifest := cmp.Or(c.GetCommit().GetManifest(), c.GetFailAttempt().GetIncomplete(),
+		c.GetCloseAttempt().GetIncomplete())
 	return c.GetPublishDefinition().GetNeedsFolders() || c.GetHoldFolder() != nil ||
 		slices.ContainsFunc(c.GetCreateJob().GetInputs(), isNew) ||
 		slices.ContainsFunc(c.GetUpdateJob().GetSetInputs(), isNew) ||

@@ -21,7 +21,7 @@ import (
 	"consort/shared/uws"
 )
 
-// inputFiles finds the files of an input. A reference to an earlier job can give several. New folders are added to lists.
+// inputFiles finds the files of an input. A reference to an earlier job can give several. Folders go into lists.
 func (s *Service) inputFiles(
 	ctx context.Context, p auth.Principal, d *definition.Definition, in definition.InputValue, uploads []Upload,
 	lists folderLists,

@@ -262,7 +262,8 @@ func (m *matcher) addFile(c candidate, found *Match) {
 func (m *matcher) add(c candidate, found *Match) bool {
 	f := MatchedFile{Path: m.storedPath(c.path)}
 	if filelist.CheckPath(f.Path) != nil {
-		found.leaveOut(c.path, fmt.Sprintf("its path has more than %d bytes or %d parts", filelist.MaxPath, filelist.MaxDepth))
+		found.leaveOut(c.path,
+			fmt.Sprintf("its path has more than %d bytes or %d parts", filelist.MaxPath, filelist.MaxDepth))
 		return false
 	}
 	if f.Path != c.path {

@@ -68,7 +68,8 @@ output = [
 func TestTypeOfAResult(t *testing.T) {
 	d := withOutputs(t, "1", `output = [{ name = "a", main = true, file = "a" },
   { name = "b", file = "b", content_type = "application/octet-stream" }]`)
-	for file, want := range map[string]string{"m51.FITS": "application/fits", "t.csv.gz": "application/gzip", "a": AnyType} {
+	types := map[string]string{"m51.FITS": "application/fits", "t.csv.gz": "application/gzip", "a": AnyType}
+	for file, want := range types {
 		if got, declared := d.Outputs[0].TypeOf(file), d.Outputs[1].TypeOf(file); got != want || declared != AnyType {
 			t.Errorf("%s: got %s, and %s with a declared type; want %s and %s", file, got, declared, want, AnyType)
 		}

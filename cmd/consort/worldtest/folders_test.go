@@ -23,7 +23,8 @@ func (u *user) cli(status int, args ...string) (out, messages string) {
 	u.Helper()
 	var data, errs bytes.Buffer
 	env := map[string]string{"CONSORT_SERVER": u.url, "CONSORT_TOKEN": u.token}
-	app := &cli.App{In: strings.NewReader(""), Out: &data, Err: &errs, Getenv: func(name string) string { return env[name] }}
+	getenv := func(name string) string { return env[name] }
+	app := &cli.App{In: strings.NewReader(""), Out: &data, Err: &errs, Getenv: getenv}
 	if got := app.Run(u.Context(), app.Root(), args); got != status {
 		u.Fatalf("consort %q: status %d, want %d:\n%s%s", args, got, status, &data, &errs)
 	}
@@ -106,8 +107,9 @@ func folderKeepsItsTree(u *user) {
 	tree := map[string]string{".zgroup": "{}", "t/0.0": strings.Repeat("x", 2<<20), "t/.zattrs": "", "t/empty/": ""}
 	first := u.runLine("echo 1 >>store.zarr/.zgroup", "-f", "store=@"+writeTree(u.T, "mine.zarr", tree))
 	second := u.runLine("mkdir store.zarr/new", "-f", "store=consort:"+first.ID+"/changed")
-	if in, out := u.job(second).Inputs[0], u.job(first).Results[0]; in.SHA256 != out.SHA256 || !in.Folder || in.Files != 3 {
-		u.Errorf("the input is %+v, want a folder of 3 files with the hash of the result %+v", in, out)
+	in, result := u.job(second).Inputs[0], u.job(first).Results[0]
+	if in.SHA256 != result.SHA256 || !in.Folder || in.Files != 3 {
+		u.Errorf("the input is %+v, want a folder of 3 files with the hash of the result %+v", in, result)
 	}
 	for _, ref := range []userapi.Ref{first, second} {
 		u.readProvenance(ref)
@@ -116,9 +118,11 @@ func folderKeepsItsTree(u *user) {
 	if lineage, _ := u.cli(0, "prov", "lineage", second.ID); !strings.Contains(lineage, "mine.zarr") {
 		u.Errorf("the lineage does not lead to the uploaded folder:\n%s", lineage)
 	}
-	if again, _ := u.cli(0, "prov", "rerun", first.ID, "-q"); u.wait(userapi.Ref{Definition: "folders", ID: again},
-		uws.Completed) != nil && u.job(userapi.Ref{ID: again}).Inputs[0].SHA256 != u.job(first).Inputs[0].SHA256 {
-		u.Error("prov rerun sent another folder")
+	again := userapi.Ref{Definition: "folders"}
+	again.ID, _ = u.cli(0, "prov", "rerun", first.ID, "-q")
+	u.wait(again, uws.Completed)
+	if got, want := u.job(again).Inputs[0].SHA256, u.job(first).Inputs[0].SHA256; got != want {
+		u.Errorf("prov rerun sent the folder %s, want %s", got, want)
 	}
 
 	u.cli(0, "job", "rm", first.ID)
@@ -132,7 +136,8 @@ func folderKeepsItsTree(u *user) {
 }
 
 func collectionIsOneInput(u *user) {
-	first := u.runLine("mkdir -p out/a.ms/SUB; echo t >out/a.ms/table.dat; for i in $(seq 350); do echo $i >out/$i.txt; done")
+	first := u.runLine("mkdir -p out/a.ms/SUB; echo t >out/a.ms/table.dat; " +
+		"for i in $(seq 350); do echo $i >out/$i.txt; done")
 	all := "frames=consort:" + first.ID + "/all"
 	second := u.runLine(`echo $# $(cat frames/350.txt frames/a.ms/table.dat) frames/a.ms/*/ >answer.txt`, "-f", all)
 	u.wantText(second, "351 350 t frames/a.ms/SUB/\n")
@@ -151,13 +156,15 @@ func collectionIsOneInput(u *user) {
 
 func inputsKeepTheirNames(u *user) {
 	dir := writeTree(u.T, "", map[string]string{
-		"J0437+4715.fits": "1", "1/é a.fits": "2", "1/é a.head": "3", "2/é a.fits": "4", "2/é a.head": "5", "night.csv.gz": "6",
+		"J0437+4715.fits": "1", "1/é a.fits": "2", "1/é a.head": "3", "2/é a.fits": "4", "2/é a.head": "5",
+		"night.csv.gz": "6",
 	})
 	args := []string{"-f", "table=@" + dir + "/night.csv.gz"}
 	for _, name := range []string{"J0437+4715.fits", "1/é a.fits", "2/é a.fits", "1/é a.head", "2/é a.head"} {
 		args = append(args, "-f", "frames=@"+dir+"/"+name)
 	}
-	line := `for f in "$@" table.*; do echo "$f $(cat "$f")"; done >answer.txt; grep -c night.csv.gz "$CONSORT_INPUTS" >>answer.txt`
+	line := `for f in "$@" table.*; do echo "$f $(cat "$f")"; done >answer.txt
+grep -c night.csv.gz "$CONSORT_INPUTS" >>answer.txt`
 	ref := u.runLine(line, args...)
 	u.wantText(ref, "frames/J0437+4715.fits 1\nframes/é a.fits 2\nframes/2-é a.fits 4\nframes/é a.head 3\n"+
 		"frames/2-é a.head 5\ntable.csv.gz 6\n1\n")
@@ -192,7 +199,8 @@ func foldersAreRefused(u *user) {
 	dir := writeTree(u.T, "obs.ms", map[string]string{"table.dat": "t"})
 	made := u.runLine("mkdir store.zarr")
 	for _, input := range []string{"@" + dir, "consort:" + made.ID + "/changed"} {
-		if _, messages := u.cli(1, "job", "submit", "untidy-1", "-f", "plan="+input); !strings.Contains(messages, "format 1") {
+		_, messages := u.cli(1, "job", "submit", "untidy-1", "-f", "plan="+input)
+		if !strings.Contains(messages, "format 1") {
 			u.Errorf("a folder for format 1: got %q, want the reason", messages)
 		}
 	}

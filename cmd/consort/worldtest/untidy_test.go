@@ -63,8 +63,9 @@ func newOrdinaryDev(t *testing.T, definitions string) *world {
 }
 
 var untidyNames = []string{
-	"a", "b.fits", ".hidden", "J0437+4715", "two words", "étoile", "\xe9toile", "\u00c3\u0089toile", "flux\r", "two\nlines",
-	"\x1b[31mred", "-rf", "*", `back\slash`, `"quoted'`, "<b>&", "tab\t", "=1+1", "\uffff", strings.Repeat("long", 55),
+	"a", "b.fits", ".hidden", "J0437+4715", "two words", "étoile", "\xe9toile", "\u00c3\u0089toile", "flux\r",
+	"two\nlines", "\x1b[31mred", "-rf", "*", `back\slash`, `"quoted'`, "<b>&", "tab\t", "=1+1", "\uffff",
+	strings.Repeat("long", 55),
 }
 
 // untidyCode is a script, and what it leaves in its working folder.
@@ -83,7 +84,9 @@ type untidyCode struct {
 
 // newUntidyCode returns a code that ends in one of eight ways.
 func newUntidyCode(random *rand.Rand, format, ending int) *untidyCode {
-	c := &untidyCode{random: random, format: format, used: map[string]bool{}, whole: map[string]string{}, phase: uws.Completed}
+	c := &untidyCode{
+		random: random, format: format, used: map[string]bool{}, whole: map[string]string{}, phase: uws.Completed,
+	}
 	c.line("mkdir out deep")
 	for range random.IntN(8) {
 		c.addAnything("out", "", 0, true)
