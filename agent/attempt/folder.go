@@ -122,7 +122,7 @@ func (dir folder) remove(path string) error {
 
 // unlock restores the agent's rights to all directories of the attempt with a name in the work folder.
 func unlock(work *os.Root, name string) error {
-	return fs.WalkDir(work.FS(), name, func(p string, d fs.DirEntry, err error) error {
+	return fs.WalkDir(jobfile.FS(work), name, func(p string, d fs.DirEntry, err error) error {
 		if d != nil && d.IsDir() && err == nil {
 			return work.Chmod(p, 0o700) // called before the directory is read
 		}

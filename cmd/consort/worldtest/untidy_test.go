@@ -40,6 +40,14 @@ func TestUntidyCodes(t *testing.T) {
 			code.check(w.userIn(t))
 		})
 	}
+
+	eventually(t, "the site has removed all that the codes left", func() error {
+		left, err := filepath.Glob(filepath.Join(w.dir, "data", "agent", "state", "attempts", "j*"))
+		if len(left) > 0 {
+			return fmt.Errorf("it still has %q", left)
+		}
+		return err
+	})
 }
 
 // newOrdinaryDev starts "consort dev" with the definitions of a folder, and never as root, who can read every file.
