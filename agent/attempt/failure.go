@@ -136,7 +136,7 @@ func exitStatus(end batch.Record) int {
 	return end.ExitCode
 }
 
-// noteLeftovers tells the user about processes that the wrapper had to end.
+// noteLeftovers adds a note about processes that the wrapper had to end.
 func (a *Attempt) noteLeftovers() {
 	left := batch.ReadLeftovers(a.dir.meta())
 	if left == nil {

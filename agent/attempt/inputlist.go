@@ -20,7 +20,7 @@ func (a *Attempt) hasOpenPaths(d *definition.Definition) bool {
 }
 
 // writeInputList stores which paths the working directory has when the inputs are placed, and returns the size of
-// that list. Afterwards, the code's files could not be told from them.
+// that list. Afterwards, the code's files could not be distinguished from them.
 func (a *Attempt) writeInputList(d *definition.Definition) (size int64, err error) {
 	if !a.hasOpenPaths(d) {
 		return 0, nil

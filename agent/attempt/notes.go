@@ -18,7 +18,7 @@ const (
 	maxOutputNotes = 8
 )
 
-// notef tells the job's user, in one line, about something that was left out, renamed, cut or ended. A step may be
+// notef adds a one-line note for the job's user about something that was left out, renamed, cut or ended. A step may be
 // repeated: an equal note is added only once. Any goroutine may call it; the next save writes the note to the journal.
 func (a *Attempt) notef(format string, args ...any) {
 	note := fmt.Sprintf(format, args...)

@@ -8,7 +8,7 @@ import (
 	"consort/agent/unpack"
 )
 
-// unpackInto unpacks an input, and tells the user how the folder differs from the archive.
+// unpackInto unpacks an input, and adds a note on how the folder differs from the archive.
 func (a *Attempt) unpackInto(ctx context.Context, dst *os.Root, in *input, src *os.File) error {
 	changes, err := unpack.Into(ctx, dst, io.NewSectionReader(src, 0, in.transfer.Bytes), in.budget)
 	if changes.LeftOut > 0 {

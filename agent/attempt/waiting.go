@@ -28,7 +28,7 @@ type wait struct {
 	isExpected  bool // see expectedWait
 }
 
-// isDue reports whether the user must be told. A loop whose errors came only at its start, or long ago, is in a try
+// isDue reports whether the wait must be reported. A loop whose errors came only at its start, or long ago, is in a try
 // that makes progress.
 func (w *wait) isDue() bool {
 	if w.isExpected {
@@ -113,7 +113,7 @@ func printWaits(ctx context.Context, w io.Writer) context.Context {
 	})
 }
 
-// expectedWait is a reason to wait that the user is told without the delay of lastingError.
+// expectedWait is a reason to wait that is reported without the delay of lastingError.
 type expectedWait string
 
 func (w expectedWait) Error() string { return string(w) }

@@ -81,7 +81,7 @@ func HasLeftovers(dir string) bool {
 	return err == nil
 }
 
-// StopLeftovers tells a wrapper that waits for such processes that the run limit is reached.
+// StopLeftovers notifies a wrapper that waits for such processes that the run limit is reached.
 func StopLeftovers(dir string) error {
 	return jobfile.Write(filepath.Dir(dir), filepath.Join(dir, limitFile), nil, 0o600)
 }

@@ -102,7 +102,7 @@ const (
 	blockadeProofs = 3
 )
 
-// blockade tells a proxy that refuses one request for good, as a web application firewall does, from one that refuses
+// blockade distinguishes a proxy that always refuses one request, as a web application firewall does, from one refusing
 // all requests until its operator has repaired it. Results must outlast the second kind.
 type blockade struct {
 	first, last time.Time // of the refusals in a row

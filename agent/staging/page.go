@@ -27,7 +27,7 @@ var (
 )
 
 // pageOf looks at the start of a file. Its media type alone does not decide, because programs on servers send any data
-// as text/html unless they are told otherwise.
+// as text/html unless configured otherwise.
 func pageOf(r io.Reader, mediaType string) (Page, error) {
 	start, err := io.ReadAll(io.LimitReader(r, pageStart))
 	start = bytes.TrimLeft(start, "\ufeff \t\r\n")

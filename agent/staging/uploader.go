@@ -172,7 +172,7 @@ type push struct {
 	done  []atomic.Pointer[ManifestFile]
 	acked atomic.Int64 // bytes, to detect whether a connection made progress
 
-	progressed func() // tells the observer of the retries
+	progressed func() // notifies the observer of the retries
 }
 
 func (p *push) manifest() []ManifestFile {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// Changes counts the differences between an archive and its folder that the user must be told of.
+// Changes counts the differences between an archive and its folder that must be reported to the user.
 type Changes struct {
 	LeftOut  int // entries that macOS adds to an archive; see isMacMetadata
 	Composed int // entries whose names were changed; see Budget.Compose

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TarType is the media type of a tar file that stands for the folder with its content.
+// TarType is the media type of a tar file with the content of an uploaded folder.
 const TarType = "application/vnd.consort.folder+tar"
 
 // ErrBadTar is returned for a tar file that is damaged, or has something else than files and folders.

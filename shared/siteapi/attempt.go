@@ -38,7 +38,7 @@ type Facts struct {
 	Image        string     `json:"image,omitempty"`  // digest of the container image in which the code runs
 	Software     []Software `json:"software,omitempty"`
 	Configs      []Config   `json:"configs,omitempty"` // at most MaxConfigs
-	// Notes tell the user what was left out, renamed, cut or ended. There are at most MaxNotes, of one line each.
+	// Notes report to the user what was left out, renamed, cut or ended. There are at most MaxNotes, of one line each.
 	Notes []string `json:"notes,omitempty"`
 }
 

@@ -77,7 +77,7 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 	return err
 }
 
-// stat follows a link, and tells the user if that leaves the folder.
+// stat follows a link, and warns if that leaves the folder.
 func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
 	info, err := os.Lstat(local)
 	if err != nil || info.Mode()&fs.ModeSymlink == 0 {

@@ -18,7 +18,7 @@ const maxLocalName = 255
 // localNames chooses the paths of downloaded files. A name changes only if the disk cannot have it, or if it is taken.
 // Equal calls in the same order give equal paths, so an interrupted download finds its files again.
 type localNames struct {
-	report      func(message string) // is told about each changed name
+	report      func(message string) // is called for each changed name
 	ignoresCase func() bool
 	taken       map[string]bool      // paths
 	takenLower  map[string]bool      // paths in lower case

@@ -184,7 +184,7 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	return nil
 }
 
-// storeFolder stores the files of a tar file that stands for a folder.
+// storeFolder stores the files of a folder that was sent as a tar file.
 func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source *errorRecorder) error {
 	store, ok := p.store.(FolderStore)
 	if !ok {
