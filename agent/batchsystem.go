@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -16,9 +15,6 @@ import (
 	"consort/agent/batch/oar"
 	"consort/agent/batch/pbs"
 	"consort/agent/batch/slurm"
-	"consort/agent/status"
-	"consort/shared/definition"
-	"consort/shared/siteapi"
 )
 
 // batchSystem is a supported batch system.
@@ -46,7 +42,7 @@ const (
 var batchSystems = map[string]batchSystem{
 	systemLocal: {open: openLocal, checkPlacement: refusePlacement},
 	systemSlurm: {
-		open: func(*Agent, string, *closers) (batch.System, error) { return slurm.New(slurm.Config{}), nil },
+		open: openSlurm,
 		wrapper: attempt.WrapperOptions{
 			KeepRunLimit: true, Variables: slurm.Variables, MPI: []string{"srun"},
 		},
@@ -137,75 +133,4 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 		System: system, Work: a.rt.Dir, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
 	})
 	return nil
-}
-
-// capabilities returns what one attempt may use in a part of the batch system.
-func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
-	part := a.batch.Capacity().Partition(p.Partition)
-	c := siteapi.Capabilities{
-		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
-		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
-		ScratchBytes: roundDown(freeSpace(a.rt.Dir)),
-		Features:     append(siteapi.FeatureLevels(definition.KnownLevel), siteapi.FeatureUnpack),
-	}
-	if batchSystems[a.cfg.Batch.System].oneNode {
-		c.Nodes, c.GPUs = 1, part.NodeGPUs
-	}
-	if len(a.rt.Wrapper.MPI) > 0 {
-		c.Features = append(c.Features, siteapi.FeatureMPI)
-	}
-	return c
-}
-
-// totalCapacity returns how much of the batch system Consort may use. What the configuration leaves open is all that
-// the largest partition has. For GPUs, that is the partition with the most of them.
-func (a *Agent) totalCapacity() siteapi.Capacity {
-	var largest batch.Partition
-	gpus := 0
-	for _, p := range a.batch.Capacity().Partitions {
-		if p.Cores > largest.Cores {
-			largest = p
-		}
-		gpus = max(gpus, p.GPUs)
-	}
-
-	b := a.cfg.Batch
-	total := siteapi.Capacity{
-		Cores: cmp.Or(b.Cores, largest.Cores), GPUs: cmp.Or(b.GPUs, gpus),
-		MemoryBytes: cmp.Or(b.MemoryBytes, largest.MemoryBytes),
-	}
-	total.Slots = cmp.Or(b.Slots, total.Cores)
-	return total
-}
-
-// offer is what the next poll says about the jobs that the site accepts: the rules of the policy, with the state of the
-// part of the batch system that each selects. If the administrator has drained the site, it accepts none.
-func (a *Agent) offer() policySummary {
-	s := a.policy.summary()
-	if drained, reason := status.Drained(a.cfg.State); drained {
-		s.drain, s.problem = true, "the administrator has drained the site"
-		if reason != "" {
-			s.problem += ": " + reason
-		}
-	}
-	if !s.drain && a.isDiskFull() {
-		s.drain, s.problem = true, "its disk is nearly full"
-	}
-	if s.drain {
-		return s
-	}
-
-	s.accepts = slices.Clone(s.accepts)
-	blocked := 0
-	for i, p := range s.placements {
-		if s.accepts[i].Problem = a.batch.Problem(p); s.accepts[i].Problem != "" {
-			blocked++
-		}
-	}
-	if problem := a.batch.Problem(batch.Placement{}); len(s.accepts) == 0 && problem != "" {
-		s.drain, s.problem = true, problem
-	} else if blocked > 0 && blocked == len(s.accepts) {
-		s.drain, s.problem = true, s.accepts[0].Problem
-	}
-	return s
 }

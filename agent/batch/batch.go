@@ -209,6 +209,11 @@ type Partition struct {
 	GPUs        int           // on all nodes together
 	LongestWall time.Duration // greatest wall time of a job; 0: no limit
 	Unavailable string        // why it starts no jobs now, for people; empty: it does
+
+	// Kinds are the nodes in operation, by their size. Empty: all are taken to be like the largest.
+	Kinds []siteapi.NodeKind
+	// Limits is the most that the partition gives to one job, if that is less than its nodes have.
+	Limits siteapi.JobLimits
 }
 
 // System is one batch system. It keeps no state about jobs and makes no decisions; Tracker does both, and is the only

@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"reflect"
 	"testing"
 	"time"
 )
@@ -19,7 +20,7 @@ func TestPartition(t *testing.T) {
 		"mian":     {Name: "mian", Unavailable: `the batch system has no partition "mian"`},
 		"gpu,mian": {Name: "gpu,mian", Unavailable: `the batch system has no partition "mian"`},
 	} {
-		if got := c.Partition(name); got != want {
+		if got := c.Partition(name); !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %+v, want %+v", name, got, want)
 		}
 	}

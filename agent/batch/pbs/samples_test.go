@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -93,7 +94,7 @@ func TestCapacity(t *testing.T) {
 		{Name: "gpu", Nodes: 1, Cores: 32, MemoryBytes: 64 << 30, NodeCores: 32, NodeMemory: 64 << 30, GPUs: 4, NodeGPUs: 4,
 			LongestWall: 12 * time.Hour, Unavailable: "the queue gpu is closed"},
 	}
-	if err != nil || !slices.Equal(got.Partitions, want) {
+	if err != nil || !reflect.DeepEqual(got.Partitions, want) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for _, f := range s.Check(t.Context()) {
