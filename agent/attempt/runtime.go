@@ -54,6 +54,8 @@ type Runtime struct {
 	Silence func() time.Duration
 	// Capabilities returns what one attempt may use in a part of the batch system.
 	Capabilities func(batch.Placement) siteapi.Capabilities
+	// Submitted gets the answer to each submit: nil, or the error. It may be nil.
+	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
 	// SlotFreed reports that the attempt needs no slot any more.
 	SlotFreed func()
 	// WaitForSlot waits for a free slot for an attempt that gave its own away, and calls its TakeSlot.

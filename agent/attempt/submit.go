@@ -54,6 +54,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		facts.Reason = reason
 		reports.report("staging", facts)
 	})
+	if a.rt.Submitted != nil {
+		a.rt.Submitted(&a.lease, a.data.Placement, err)
+	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
 		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
 		return failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
