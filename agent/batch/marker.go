@@ -91,6 +91,9 @@ func isJobID(s string) bool { return jobPattern.MatchString(s) }
 // and ErrMarker if the file is incomplete.
 func ReadStarted(dir string) (*Started, error) {
 	data, _, err := readMarker(dir, StartedFile)
+	if errors.Is(err, ErrMarker) && isHeld(dir) {
+		return nil, fs.ErrNotExist
+	}
 	if err != nil {
 		return nil, err
 	}

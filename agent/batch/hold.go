@@ -1,0 +1,53 @@
+package batch
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"consort/agent/jobfile"
+)
+
+// holdTarget is the target of the link that HoldStart puts in place of the file started. A link appears in one step
+// with its content. It leads to a directory, because the option noclobber lets a shell write to some other things.
+const holdTarget = "./."
+
+// HoldStart keeps all batch jobs of an attempt from starting its code, until ReleaseStart. Their wrappers end as at a
+// second start. dir is Spec.Dir. isStarted reports that it is too late, because a wrapper has started already.
+func HoldStart(dir string) (isStarted bool, err error) {
+	root, err := jobfile.OpenFolder(filepath.Dir(dir), dir)
+	if err == nil {
+		defer root.Close()
+		err = root.Symlink(holdTarget, StartedFile)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return !isHeld(dir), nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("keep earlier batch jobs from starting: %w", err)
+	}
+	return false, nil
+}
+
+// ReleaseStart ends the effect of HoldStart, also that of an earlier process.
+func ReleaseStart(dir string) error {
+	if !isHeld(dir) {
+		return nil
+	}
+	root, err := jobfile.OpenFolder(filepath.Dir(dir), dir)
+	if err == nil {
+		defer root.Close()
+		err = root.Remove(StartedFile)
+	}
+	if err != nil {
+		return fmt.Errorf("let the batch job start: %w", err)
+	}
+	return nil
+}
+
+func isHeld(dir string) bool {
+	target, _ := os.Readlink(filepath.Join(dir, StartedFile))
+	return target == holdTarget
+}
