@@ -83,6 +83,8 @@ type Attempt struct {
 	// Used by the goroutine of Run only.
 	recovered       bool       // an earlier process may have done more than is in the journal
 	unanswered      bool       // the last submit had no answer
+	isSubmitted     bool       // the batch system has the job, even if the journal could not be written after that
+	isEndAudited    bool       // see auditEnd
 	submittedAgain  bool       // see submitAgain
 	foundOutputs    []sentFile // nil: not searched yet
 	uploadBegun     bool       // by this process
@@ -334,7 +336,7 @@ func (a *Attempt) step(ctx context.Context, stage journal.Stage) error {
 	}
 	switch stage {
 	case journal.Leased:
-		defer a.rt.Batch.Expect()()
+		defer a.expectSubmit()()
 		return a.prepareAndConfirm(ctx)
 	case journal.Adopting:
 		return a.findLostAttempt(ctx)

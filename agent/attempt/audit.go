@@ -28,8 +28,13 @@ func (a *Attempt) auditLease(refused error) {
 	a.rt.Audit.Refused(e)
 }
 
-// auditEnd writes how the batch job ended.
+// auditEnd writes how the batch job ended. It does so once, even if the step is repeated.
 func (a *Attempt) auditEnd(end batch.Record) {
+	if a.isEndAudited {
+		return
+	}
+	a.isEndAudited = true
+
 	facts := a.facts()
 	addRecord(&facts, end) // a cancelled job can lack the times that the batch system knows
 	e := a.auditEvent()

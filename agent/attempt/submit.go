@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -16,27 +17,39 @@ import (
 // that a job is found again whose submit had no answer.
 func (a *Attempt) submit(ctx context.Context) error {
 	failpoint.Here("agent-after-journal-before-submit")
-	found, err := a.findOrPrepareAgain(ctx)
-	if err != nil {
-		return err
-	}
-	if !found {
-		if err := a.submitNew(ctx); err != nil {
+	if !a.isSubmitted {
+		if err := a.findOrSubmit(ctx); err != nil {
 			return err
 		}
+		a.isSubmitted = true
+		failpoint.Here("agent-after-submit-before-record")
+		a.setBatchID(a.batchJob().Ref().ID)
+		a.rt.Audit.Submitted(a.auditEvent())
 	}
 
-	failpoint.Here("agent-after-submit-before-record")
 	id := a.batchJob().Ref().ID
-	a.setBatchID(id)
-	a.rt.Audit.Submitted(a.auditEvent())
 	// If a power cut destroys this entry, the job is found by its name.
-	err = a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(d *entryData) {
+	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(d *entryData) {
 		d.Facts.BatchID = id
 		d.Facts.Submitted = now()
 	})
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
+}
+
+func (a *Attempt) findOrSubmit(ctx context.Context) error {
+	if found, err := a.findOrPrepareAgain(ctx); err != nil || found {
+		return err
+	}
+	return a.submitNew(ctx)
+}
+
+// expectSubmit lets equal jobs wait for this one until done is called.
+func (a *Attempt) expectSubmit() (done func()) {
+	a.mu.Lock()
+	spec := a.batchSpec()
+	a.mu.Unlock()
+	return a.rt.Batch.Expect(spec)
 }
 
 // submitNew submits a new job. While the batch system takes none, the user sees why.
@@ -77,7 +90,7 @@ func (a *Attempt) submitAgain() error {
 	a.logger.Warn("the batch system has forgotten the job; submitting it again", "batch", a.batchJob().Ref().ID)
 	a.renewBatchJob()
 	a.setBatchID("")
-	a.submittedAgain = true
+	a.isSubmitted, a.submittedAgain = false, true
 	return nil
 }
 
@@ -93,17 +106,39 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	}
 
 	if a.recovered {
-		prepared, err := a.prepareOnDisk(ctx)
+		isStarted, err := a.prepareAgain(ctx)
 		if err != nil {
 			return false, err
 		}
-		if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
-			return false, err
+		if isStarted {
+			return a.findJob(ctx)
 		}
 	}
 	a.renewBatchJob() // the policy may have changed, and with it what to request
 	a.recovered, a.unanswered = false, false
 	return false, nil
+}
+
+// prepareAgain replaces the files of the job. A submit of the earlier process can still arrive, so its job must not
+// start meanwhile. If it has started already, the files stay, and isStarted is true.
+func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) {
+	isStarted, err = batch.HoldStart(a.dir.meta())
+	switch {
+	case isStarted, isDiskFull(err): // after an error, the step is repeated
+		return isStarted, err
+	case err != nil && !errors.Is(err, fs.ErrNotExist): // without the folder, no wrapper starts
+		return false, preparationFailure(err)
+	}
+
+	defer a.expectSubmit()()
+	prepared, err := a.prepareOnDisk(ctx)
+	if err != nil {
+		return false, err
+	}
+	if err := a.save(journal.Submitting, a.rt.Journal.Put, prepared); err != nil {
+		return false, err
+	}
+	return false, batch.ReleaseStart(a.dir.meta())
 }
 
 // findJob looks for the job in the batch system. That takes long if the batch system does not answer, so the user sees

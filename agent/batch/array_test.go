@@ -80,8 +80,11 @@ func (w *arraySite) prepare(n int, change ...func(*Spec)) (jobs []*Job) {
 	return jobs
 }
 
-// submitBurst submits jobs shortly after each other, and checks the result of each.
+// submitBurst submits jobs that were prepared together shortly after each other, and checks the result of each.
 func (w *arraySite) submitBurst(jobs []*Job, want error) []*Job {
+	for _, j := range jobs {
+		w.Expect(j.spec)
+	}
 	var all sync.WaitGroup
 	for _, j := range jobs {
 		all.Go(func() {
@@ -112,18 +115,19 @@ func TestArraysHaveEqualJobs(t *testing.T) {
 			w.prepare(1, func(s *Spec) { s.RunLimit = time.Minute }),
 			w.prepare(1, func(s *Spec) { s.Placement.Account = "survey" }),
 			w.prepare(40)), nil)
-		w.wantSubmits(4, 80, 2)
+		w.wantSubmits(4, 2, 80)
 	})
 }
 
 func TestArrayWaitsForPreparation(t *testing.T) {
 	for lasts, arrays := range map[time.Duration][]int{3 * time.Second: {5}, time.Minute: {2, 3}} {
 		simulateArrays(t, func(w *arraySite) {
-			done := w.Expect()
+			late := w.prepare(3)
+			done := w.Expect(late[0].spec)
 			go w.submitBurst(w.prepare(2), nil)
 			time.Sleep(lasts)
 			done()
-			w.submitBurst(w.prepare(3), nil)
+			w.submitBurst(late, nil)
 			synctest.Wait()
 			w.wantSubmits(0, arrays...)
 		})

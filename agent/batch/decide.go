@@ -33,6 +33,8 @@ type evidence struct {
 	suspended bool     // the queue has listed it as suspended
 	neverRuns string   // why the job would wait for ever; empty: it would not
 
+	noAccounting bool // the site seems to have none: each query has failed, and at once
+
 	exitFor time.Duration // from when the file exit was found to the queue's last answer
 	// goneFor is from when the queue's answers showed that the job is not alive to the last look for its files. 0: it is
 	// alive, or is too new to be listed.
@@ -161,12 +163,16 @@ func (e evidence) mayBeStopped() bool {
 }
 
 // mayLearnCause reports whether the batch system may still say why the code has ended. Some say that only after the job
-// has left the queue.
+// has left the queue, and their accounting can be minutes late.
 func (e evidence) mayLearnCause() bool {
 	if e.goneFor == 0 {
 		return e.exitFor < e.maxMissing
 	}
-	return min(e.exitFor, e.goneFor) < 3*e.queryGap
+	limit := 3 * e.queryGap
+	if !e.noAccounting {
+		limit = max(limit, e.maxMissing)
+	}
+	return min(e.exitFor, e.goneFor) < limit
 }
 
 // alive returns the status of a job that has not ended.

@@ -9,14 +9,8 @@ import (
 	"consort/shared/siteapi"
 )
 
-const (
-	// burstGap is the time without a new job after which a burst of jobs has ended.
-	burstGap = 500 * time.Millisecond
-	// maxBurstWait is how long a job waits for the end of its burst.
-	maxBurstWait = 5 * time.Second
-	// smallArraysTime is how long arrays stay smaller after the batch system has refused one.
-	smallArraysTime = 10 * time.Minute
-)
+// smallArraysTime is how long arrays stay smaller after the batch system has refused one.
+const smallArraysTime = 10 * time.Minute
 
 // kind is what the members of an array have in common.
 type kind struct {
@@ -28,36 +22,10 @@ type kind struct {
 
 func (s Spec) kind() kind { return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.key()} }
 
-// burst notices whether more jobs are about to be submitted.
-type burst struct {
-	preparing map[*time.Time]bool // since when each expected job is being prepared
-	last      time.Time           // when the last job was ready
-}
-
-// Expect announces a job that is being prepared, so that other jobs wait a moment and can form an array with it. The
-// caller must call done when the preparation has ended.
-func (t *Tracker) Expect() (done func()) {
-	since := time.Now()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.burst.preparing[&since] = true
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		delete(t.burst.preparing, &since)
-		t.burst.last = time.Now()
-	}
-}
-
-// wait returns how much longer a job waits for others. It does not wait for jobs with a long preparation.
-func (b *burst) wait(arrived time.Time) time.Duration {
-	left := burstGap - time.Since(b.last)
-	for since := range b.preparing {
-		if time.Since(*since) < maxBurstWait {
-			left = burstGap
-		}
-	}
-	return min(left, maxBurstWait-time.Since(arrived))
+// anywhere returns the kind without its placement.
+func (k kind) anywhere() kind {
+	k.placement = ""
+	return k
 }
 
 // sizeLimit is the greatest size of arrays for a while.

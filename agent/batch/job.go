@@ -34,6 +34,7 @@ type Job struct {
 	exitSince   time.Time
 	goneSince   time.Time
 	stuckSince  time.Time
+	silentSince time.Time
 	shortened   bool      // the wall time was reduced to the run limit, because the job was stuck
 	filesRead   time.Time // when the last look for the files began
 	codeEnded   bool      // the wrapper is saving the outputs
@@ -318,6 +319,7 @@ func (j *Job) setTimes() {
 	e := &j.evidence
 	e.exitFor = between(j.exitSince, j.tracker.lastQuery)
 	e.goneFor = between(j.goneSince, j.filesRead)
+	e.noAccounting = j.tracker.accountingFails() && !j.tracker.hasAccounting
 }
 
 // between returns the time from since to now, at least 1 ns, or 0 if since is zero.

@@ -47,7 +47,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		if queue.isDue() && t.hasWork() {
 			begun := time.Now()
 			err := t.queryQueue(ctx)
-			queue.done(begun)
+			queue.done(begun, err)
 			if ctx.Err() != nil {
 				return
 			}
@@ -59,7 +59,7 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 		}
 
 		if t.direct {
-			t.queryAccounting(ctx)
+			_, _ = t.queryAccounting(ctx) // it logs the error
 		} else {
 			wake(t.recordWanted)
 		}
@@ -67,8 +67,8 @@ func (t *Tracker) watchQueue(ctx context.Context) {
 
 		if cancels.isDue() { // after the query, which finds the ids of jobs whose submit had no answer
 			begun := time.Now()
-			if t.sendCancels(ctx) {
-				cancels.done(begun)
+			if isSent, err := t.sendCancels(ctx); isSent {
+				cancels.done(begun, err)
 			}
 		}
 		timer.Reset(t.nextQuery(queue))
@@ -90,8 +90,8 @@ func (t *Tracker) watchAccounting(ctx context.Context) {
 
 		if accounting.isDue() {
 			begun := time.Now()
-			if t.queryAccounting(ctx) {
-				accounting.done(begun)
+			if isAsked, err := t.queryAccounting(ctx); isAsked {
+				accounting.done(begun, err)
 				t.updateAll()
 			}
 		}
@@ -142,7 +142,7 @@ func (t *Tracker) hasWork() bool {
 // queryQueue gets the list of all jobs and compares it with the followed ones.
 func (t *Tracker) queryQueue(ctx context.Context) error {
 	begun := time.Now()
-	list, err := t.system.Queue(ctx)
+	list, err := t.listQueue(ctx)
 	if err != nil {
 		t.doubtIDs(func(*Job) bool { return true })
 		return err
@@ -216,11 +216,27 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	}
 	e.requeued = e.requeued || e.status.State.waits() && !j.startedSeen.IsZero() && j.startedSeen.Before(begun)
 
+	j.noteFailedNode(begun)
 	e.suspended = e.suspended || e.status.State == Suspended
 	note(&j.goneSince, e.status.State == Ended || e.status.State == "")
 	note(&j.stuckSince, e.status.State == Stuck)
 	if between(j.stuckSince, begun) >= j.tracker.cfg.StuckTime {
 		e.neverRuns = cmp.Or(e.status.Reason, "no reason was given")
+	}
+}
+
+// noteFailedNode ends a job that the queue keeps listing as running on a node that has failed. A short failure does not
+// count: after its own restart, a batch system has not heard of any node yet. The caller holds mu.
+func (j *Job) noteFailedNode(begun time.Time) {
+	s := &j.evidence.status
+	isSilent := s.Cause == NodeFailed && (s.State == Running || s.State == Suspended)
+	note(&j.silentSince, isSilent)
+	switch {
+	case !isSilent:
+	case between(j.silentSince, begun) < j.tracker.cfg.StuckTime:
+		s.Cause = ""
+	default:
+		s.State, j.ambiguous = Ended, true // so the batch job is cancelled after the end of the attempt
 	}
 }
 
@@ -297,21 +313,22 @@ func (t *Tracker) accountingFails() bool {
 
 // queryAccounting asks the accounting about jobs, and reports whether there were any to ask about. If it does not
 // answer, jobs end without it.
-func (t *Tracker) queryAccounting(ctx context.Context) bool {
+func (t *Tracker) queryAccounting(ctx context.Context) (isAsked bool, err error) {
 	begun, jobs := time.Now(), t.withoutRecord()
 	if len(jobs) == 0 {
-		return false
+		return false, nil
 	}
 	records, err := t.history(ctx, slices.Collect(maps.Keys(jobs)))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	defer t.announceAnswer()
+	t.hasAccounting = t.hasAccounting || err == nil || time.Since(begun) >= t.cfg.QueryGap
 	if err != nil {
 		if t.accountingFailed.IsZero() {
 			t.cfg.Logger.Warn("the accounting of the batch system does not answer; jobs end without it", "error", err)
 		}
 		t.accountingFailed = time.Now()
-		return true
+		return true, err
 	}
 	t.accountingFailed = time.Time{}
 
@@ -321,7 +338,7 @@ func (t *Tracker) queryAccounting(ctx context.Context) bool {
 			j.noteRecord(r)
 		}
 	}
-	return true
+	return true, nil
 }
 
 // announceAnswer wakes all that wait for the queue or the accounting. The caller holds mu.
@@ -360,7 +377,7 @@ func (t *Tracker) doubtIDs(condition func(*Job) bool) {
 func (j *Job) isNew() bool { return j.tracker.lastQuery.Before(j.acceptedAt.Add(stateDelay)) }
 
 // sendCancels cancels all jobs that are to be ended, by one command. It reports whether there were any.
-func (t *Tracker) sendCancels(ctx context.Context) bool {
+func (t *Tracker) sendCancels(ctx context.Context) (isSent bool, err error) {
 	var refs []Ref
 	t.mu.Lock()
 	for _, j := range t.jobs {
@@ -373,11 +390,11 @@ func (t *Tracker) sendCancels(ctx context.Context) bool {
 	}
 	t.mu.Unlock()
 	if len(refs) == 0 {
-		return false
+		return false, nil
 	}
 
-	if err := t.system.Cancel(ctx, refs); err != nil && ctx.Err() == nil {
+	if err = t.system.Cancel(ctx, refs); err != nil && ctx.Err() == nil {
 		t.cfg.Logger.Warn("cannot cancel jobs; trying again", "jobs", len(refs), "error", err)
 	}
-	return true
+	return true, err
 }

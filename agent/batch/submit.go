@@ -43,7 +43,8 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	// The adapter refuses a wrong job, but does not see the members of an array.
 	s.alone = t.arraySystem == nil || j.spec.Validate() != nil || CheckWrapper(j.spec.Wrapper) != nil
 	t.mu.Lock()
-	j.ref.Submitted, t.burst.last = s.arrived, time.Now()
+	j.ref.Submitted = s.arrived
+	t.bursts.arrive(s, t.submits)
 	t.submits = append(t.submits, s)
 	t.mu.Unlock()
 	defer t.dropSubmission(s)
@@ -84,8 +85,9 @@ type busyState struct {
 }
 
 // sendSubmits submits jobs, one call after the other. Between two calls, the batch system has as much time for others
-// as the last call took.
+// as a call usually takes.
 func (t *Tracker) sendSubmits(ctx context.Context) {
+	var calls cost
 	pause := time.Duration(0)
 	for retry.Sleep(ctx, pause) == nil {
 		next, isArray, left := t.nextSubmits()
@@ -94,9 +96,8 @@ func (t *Tracker) sendSubmits(ctx context.Context) {
 			t.awaitSubmit(ctx, left)
 			continue
 		}
-		begun := time.Now()
-		t.submitAll(ctx, next, isArray)
-		pause = time.Since(begun)
+		t.submitAll(ctx, next, isArray, &calls)
+		pause = calls.usual
 	}
 }
 
@@ -111,15 +112,20 @@ func (t *Tracker) awaitSubmit(ctx context.Context, limit time.Duration) {
 	}
 }
 
-// nextSubmits returns the next jobs of one placement, for which the batch system takes jobs. If there are none, left is
-// the time until one of the others is to be tried again.
+// nextSubmits returns the next jobs of one placement, for which the batch system takes jobs and which wait for no
+// partners. If there are none, left is the time until one of the others is due.
 func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var ready []*submission
 	left = busyPause
+	forPartners := t.bursts.waits(t.submits)
 	for _, s := range t.submits {
-		if wait := time.Until(t.busy[s.kind.placement].until); wait > 0 {
+		wait := time.Until(t.busy[s.kind.placement].until)
+		if !s.alone {
+			wait = max(wait, forPartners[s.kind])
+		}
+		if wait > 0 {
 			left = min(left, wait)
 		} else if len(ready) == 0 || ready[0].kind.placement == s.kind.placement {
 			ready = append(ready, s)
@@ -127,9 +133,6 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 	}
 	if len(ready) == 0 {
 		return nil, false, left
-	}
-	if wait := t.burst.wait(ready[0].arrived); wait > 0 && !ready[0].alone {
-		return nil, false, wait
 	}
 
 	next, isArray = t.group(ready)
@@ -140,7 +143,7 @@ func (t *Tracker) nextSubmits() (next []*submission, isArray bool, left time.Dur
 }
 
 // submitAll submits jobs of one placement, and passes the results to their callers.
-func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray bool) {
+func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray bool, calls *cost) {
 	if len(t.Capacity().Partitions) == 0 { // the longest wall time must be known
 		_ = t.queryCapacity(ctx) // without an answer, the submit fails, too
 	}
@@ -160,13 +163,20 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 	}
 	t.doubtIDs((*Job).isNew) // after a crash that no query has noticed, this submit may have got their ids
 
+	isAnswered := !slices.ContainsFunc(results, func(r Result) bool { return errors.Is(r.Err, ErrAmbiguous) })
+	calls.add(begun, isAnswered)
+	pause := max(busyPause, costFactor*calls.usual)
+	if !isAnswered { // the jobs that were not tried have met no limit
+		pause = t.cfg.QueryGap
+	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	placement := specs[0].Placement.key()
 	delete(t.busy, placement)
 	for i, r := range results {
 		if errors.Is(r.Err, ErrBusy) {
-			t.busy[placement] = busyState{r.Err.Error(), time.Now().Add(max(busyPause, costFactor*time.Since(begun)))}
+			t.busy[placement] = busyState{r.Err.Error(), time.Now().Add(pause)}
 		}
 		t.deliver(next[i], r)
 	}

@@ -23,7 +23,8 @@ type TrackerConfig struct {
 	FileDelay time.Duration
 	// MaxMissing is how long a job may be missing in queue and accounting before it counts as ended. 0: 10 min.
 	MaxMissing time.Duration
-	// StuckTime is how long a job may wait for something that never happens by itself. 0: 5 min.
+	// StuckTime is how long a job may wait for something that never happens by itself, or be listed as running on a
+	// node that has failed. 0: 5 min.
 	StuckTime time.Duration
 }
 
@@ -54,9 +55,11 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - files.go: look for the files of the wrappers in between
 //   - submit.go: submit jobs at a pace that the batch system can take
 //   - group.go: submit equal jobs as one native array; array.go has its files
+//   - burst.go: how long a job waits for partners of an array
 //   - members.go: find the members of arrays in queue and accounting
 //   - starts.go: notice that no job starts any more
-//   - capacity.go: what the batch system has, and whether it takes jobs
+//   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
+//   - pacer.go: the pauses between calls
 //
 // A System that is a Notifier knows all about its jobs at any time, and answers at once. So it is asked directly, and
 // the files are only needed for jobs that it does not know.
@@ -77,13 +80,15 @@ type Tracker struct {
 	busy     map[string]busyState // by placement; missing: it takes jobs
 	capacity Capacity
 
-	burst       burst
+	bursts      bursts
 	arrays      map[string][]member  // by the name of the array
 	arrayLimits map[string]sizeLimit // by placement
 
 	starts           starts
 	capacityProblem  string    // why the batch system does not say what it has; empty: it does
+	queueProblem     string    // why the last answer of the queue could not be read; empty: it could
 	accountingFailed time.Time // when the accounting did not answer; zero: it did the last time
+	hasAccounting    bool      // it has answered once, or was slow to fail
 
 	answered  chan struct{} // closed and replaced after each answer of the queue or the accounting
 	lastQuery time.Time     // when the last successful one began
@@ -96,7 +101,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 	t := &Tracker{
 		cfg: cfg, system: cfg.System, direct: direct, jobs: map[string]*Job{}, busy: map[string]busyState{},
 		queryWanted: make(chan struct{}, 1), submitWanted: make(chan struct{}, 1), recordWanted: make(chan struct{}, 1),
-		answered: make(chan struct{}), burst: burst{preparing: map[*time.Time]bool{}},
+		answered: make(chan struct{}), bursts: bursts{map[string]expectation{}, map[kind]arrivals{}},
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 	}
 	if system, ok := cfg.System.(ArraySubmitter); ok && cfg.Work != "" {
@@ -142,23 +147,4 @@ func (t *Tracker) all(condition func(*Job) bool) []*Job {
 		}
 	}
 	return found
-}
-
-// costFactor makes slow batch systems be queried less often: a pause is at least this many times as long as the last
-// query took.
-const costFactor = 5
-
-// pacer limits how often something is done.
-type pacer struct {
-	gap  time.Duration // shortest pause; 0: there are no pauses
-	next time.Time     // not before
-}
-
-func (p *pacer) isDue() bool { return !time.Now().Before(p.next) }
-
-func (p *pacer) done(begun time.Time) {
-	if p.gap == 0 {
-		return
-	}
-	p.next = time.Now().Add(max(p.gap, costFactor*time.Since(begun)))
 }

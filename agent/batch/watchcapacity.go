@@ -1,46 +1,60 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"consort/shared/failpoint"
+	"consort/shared/retry"
 )
 
 var (
 	capacityGap = failpoint.Shorten(time.Minute)      // between two queries of what the batch system has
-	firstGap    = failpoint.Shorten(10 * time.Second) // the same before the first answer
+	failedGap   = failpoint.Shorten(10 * time.Second) // the same after a failure; until an answer, the site gets no jobs
 )
 
 // watchCapacity asks the batch system from time to time what it has.
 func (t *Tracker) watchCapacity(ctx context.Context) {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	var pace pacer
+	for retry.Sleep(ctx, time.Until(pace.next)) == nil {
 		begun := time.Now()
-		gap := capacityGap
-		if err := t.queryCapacity(ctx); err != nil && len(t.Capacity().Partitions) == 0 {
-			gap = firstGap
+		err := t.queryCapacity(ctx)
+		if pace.gap = capacityGap; err != nil {
+			pace.gap = failedGap
 		}
-		timer.Reset(max(gap, costFactor*time.Since(begun)))
+		pace.done(begun, err)
 	}
 }
 
 func (t *Tracker) queryCapacity(ctx context.Context) error {
 	capacity, err := t.system.Capacity(ctx)
 	t.mu.Lock()
+	queueProblem := t.queueProblem
+	t.mu.Unlock()
+	if queueProblem != "" && !t.hasWork() { // nothing else would notice that the queue can be read again
+		_, _ = t.listQueue(ctx) // it notes the result
+	}
+
+	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
 		if ctx.Err() == nil {
-			t.capacityProblem = "the batch system does not answer"
+			t.capacityProblem = cmp.Or(unreadable(err), "the batch system does not answer")
 		}
 		return err
 	}
-	t.capacity, t.capacityProblem = capacity, ""
+	t.capacity, t.capacityProblem = capacity, t.queueProblem
 	return nil
+}
+
+// listQueue is System.Queue. While its answers cannot be read, the site gets no jobs, and its status says why.
+func (t *Tracker) listQueue(ctx context.Context) ([]Status, error) {
+	list, err := t.system.Queue(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if problem := unreadable(err); err == nil || problem != "" {
+		t.queueProblem, t.capacityProblem = problem, cmp.Or(problem, t.capacityProblem)
+	}
+	return list, err
 }
