@@ -21,31 +21,43 @@ func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
 	if err != nil {
 		return batch.Capacity{}, err
 	}
-	nodes, err := s.runner.Query(ctx, "pbsnodes", "-a")
+	hosts := []string{"-a"}
+	if version(server) >= oldestVersion {
+		hosts = []string{"-av"} // each vnode has a state and a queue of its own
+	}
+	nodes, err := s.runner.Query(ctx, "pbsnodes", hosts...)
 	if err != nil {
 		return batch.Capacity{}, err
 	}
-	return capacity(server, parseAttributes(queues), parseAttributes(nodes))
+	if err := cmp.Or(checkReadable("qstat", queues, "queue_type"), checkReadable("pbsnodes", nodes, "state")); err != nil {
+		return batch.Capacity{}, err
+	}
+	return capacity(s.user, server, parseAttributes(queues), parseAttributes(nodes))
 }
 
 // server returns the settings of the server. Slurm's qstat has none.
 func (s *System) server(ctx context.Context) (attributes, error) {
 	out, err := s.query(ctx, "qstat", "-B", "-f")
-	if list := parseAttributes(out); len(list) > 0 {
-		return list[0], nil
+	if err != nil {
+		return nil, err
 	}
-	return attributes{}, err
+	var server attributes
+	if list := parseAttributes(out); len(list) > 0 {
+		server = list[0]
+	}
+	s.isRecent.Store(version(server) >= recentVersion)
+	return server, nil
 }
 
-func capacity(server attributes, queues, nodes []attributes) (c batch.Capacity, err error) {
+func capacity(user string, server attributes, queues, nodes []attributes) (c batch.Capacity, err error) {
 	if len(queues) == 0 {
 		return c, fmt.Errorf("%w: qstat lists no queue", batch.ErrUnavailable)
 	}
 	for _, queue := range queues {
-		p := batch.Partition{Name: queue[title]}
+		p := batch.Partition{Name: queue[title], Limits: jobLimits(user, server, queue)}
 		p.LongestWall = parseDuration(cmp.Or(queue["resources_max.walltime"], server["resources_max.walltime"]))
-		for _, node := range nodesOf(queue, nodes) {
-			addNode(&p, node)
+		for _, h := range hostsOf(nodesOf(queue, nodes)) {
+			addHost(&p, h)
 		}
 		p.Unavailable = problem(server, queue, p.Nodes)
 
@@ -72,26 +84,57 @@ func nodesOf(queue attributes, nodes []attributes) []attributes {
 
 var outOfOrder = regexp.MustCompile(`(?i)down|offline|unknown|stale|unresolvable|maintenance`)
 
-func addNode(p *batch.Partition, node attributes) {
-	cores := parseCount(cmp.Or(node["resources_available.ncpus"], node["np"]))
-	gpus, memory := parseCount(node["resources_available.ngpus"]), parseSize(node["resources_available.mem"])
-	if cores == 0 || outOfOrder.MatchString(node["state"]) {
+// host is what the vnodes of one machine have together. A chunk of a job can use several of them.
+type host struct {
+	cores, gpus int
+	memory      int64
+}
+
+// hostsOf adds up the vnodes that are in operation. A host may keep its memory or its GPUs in a vnode without cores.
+func hostsOf(vnodes []attributes) map[string]host {
+	hosts := map[string]host{}
+	for _, v := range vnodes {
+		if outOfOrder.MatchString(v["state"]) {
+			continue
+		}
+		name := cmp.Or(v["resources_available.host"], v[title])
+		h := hosts[name]
+		h.cores += parseCount(cmp.Or(v["resources_available.ncpus"], v["np"]))
+		h.gpus += parseCount(v["resources_available.ngpus"])
+		h.memory += parseSize(v["resources_available.mem"])
+		hosts[name] = h
+	}
+	return hosts
+}
+
+func addHost(p *batch.Partition, h host) {
+	if h.cores == 0 {
 		return
 	}
 	p.Nodes++
-	p.Cores, p.NodeCores = p.Cores+cores, max(p.NodeCores, cores)
-	p.GPUs, p.NodeGPUs = p.GPUs+gpus, max(p.NodeGPUs, gpus)
-	p.MemoryBytes, p.NodeMemory = p.MemoryBytes+memory, max(p.NodeMemory, memory)
+	p.Cores, p.NodeCores = p.Cores+h.cores, max(p.NodeCores, h.cores)
+	p.GPUs, p.NodeGPUs = p.GPUs+h.gpus, max(p.NodeGPUs, h.gpus)
+	p.MemoryBytes, p.NodeMemory = p.MemoryBytes+h.memory, max(p.NodeMemory, h.memory)
+	p.CountNode(h.cores, h.gpus, h.memory)
 }
 
-// oldestVersion is the first one with long names of jobs. Torque has lower numbers; it would not reserve what select
-// requests.
-const oldestVersion = 13
+const (
+	// oldestVersion is the first one with long names of jobs. Torque has lower numbers; it would not reserve what select
+	// requests.
+	oldestVersion = 13
+	// recentVersion is the first one that has both qsub -k d and qstat -E.
+	recentVersion = 18
+)
+
+// version returns the first number of the server's version, or 0 if it is not known.
+func version(server attributes) int {
+	major, _, _ := strings.Cut(strings.TrimPrefix(server["pbs_version"], "PBSPro_"), ".")
+	return parseCount(major)
+}
 
 // problem returns why a queue starts no jobs.
 func problem(server, queue attributes, nodes int) string {
-	major, _, _ := strings.Cut(strings.TrimPrefix(server["pbs_version"], "PBSPro_"), ".")
-	switch version := parseCount(major); {
+	switch version := version(server); {
 	case version > 0 && version < oldestVersion:
 		return fmt.Sprintf("Torque and PBS before version %d are not supported", oldestVersion)
 	case !isTrue(queue["enabled"]) || !isTrue(queue["started"]):

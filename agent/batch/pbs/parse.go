@@ -3,6 +3,7 @@ package pbs
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,11 +33,43 @@ func parseAttributes(out string) (list []attributes) {
 			isBetween = true
 		case isBetween || strings.HasPrefix(line, "Job Id:"):
 			list, isBetween = append(list, attributes{title: words[len(words)-1]}), false
+		case isAttribute && strings.HasPrefix(value, "["): // a limit can have a line for each user or group
+			list[len(list)-1][key] += value
 		case isAttribute:
 			list[len(list)-1][key] = value
 		}
 	}
 	return list
+}
+
+func unreadable(command, out string) error {
+	return &batch.UnreadableError{Command: command, Output: out, Supported: "OpenPBS, and PBS Professional from version 13"}
+}
+
+// checkReadable returns an error if a command has printed something, but no object with all the keys.
+func checkReadable(command, out string, keys ...string) error {
+	list := parseAttributes(out)
+	hasKeys := func(a attributes) bool {
+		return !slices.ContainsFunc(keys, func(key string) bool { return a[key] == "" })
+	}
+	if len(list) > 0 && !slices.ContainsFunc(list, hasKeys) {
+		return unreadable(command, out)
+	}
+	return nil
+}
+
+var (
+	tableRule = regexp.MustCompile(`(?m)^---[- ]*$`)
+	tableRow  = regexp.MustCompile(`(?m)^[0-9]+[.\s\[]`)
+)
+
+// checkTable returns an error unless the output of qstat -u is empty, only the head of a table, or has rows of jobs.
+func checkTable(out string) error {
+	parts := tableRule.Split(out, 2)
+	if rows := parts[len(parts)-1]; strings.TrimSpace(rows) != "" && !tableRow.MatchString(rows) {
+		return unreadable("qstat", out)
+	}
+	return nil
 }
 
 var listedID = regexp.MustCompile(`(?m)^([0-9]+)[.\s]`)
@@ -101,6 +134,9 @@ const (
 	deleted    = "91" // the substate of a job after qdel
 )
 
+// preempted are comments of preempted jobs. With preempt_order = D, the scheduler deletes a job as a person would.
+var preempted = regexp.MustCompile(`(?i:preempt)|terminated by Scheduler@`)
+
 func (j job) record() batch.Record {
 	s := j.status()
 	r := batch.Record{ID: s.ID, Node: s.Node, Start: s.Start}
@@ -117,7 +153,7 @@ func (j job) record() batch.Record {
 		r.Cause = cmp.Or(causes[status], batch.Unknown)
 	case status > 128 && wall > 0 && parseDuration(j["resources_used.walltime"]) >= wall: // older versions have no -29
 		r.Cause = batch.OverRunLimit
-	case strings.Contains(strings.ToLower(r.Reason), "preempt"):
+	case preempted.MatchString(r.Reason):
 		r.Cause = batch.Preempted
 	case j["substate"] == deleted:
 		r.Cause = batch.Cancelled

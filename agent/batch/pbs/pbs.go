@@ -1,22 +1,24 @@
 // Package pbs runs jobs in OpenPBS and PBS Professional, by their commands qsub, qstat, qselect, qdel and pbsnodes. It
 // reads their text output, because some versions print JSON that is not valid.
 //
-// No real PBS was tried. Submit, list and cancel are tested with Slurm's PBS commands, and the rest with invented
-// samples.
+// No test runs a real PBS. Submit, list and cancel are tested with Slurm's PBS commands, and the rest with samples.
 //
 //   - pbs.go: what the agent needs for each job
 //   - submit.go: the options of qsub, and the meaning of its messages
 //   - parse.go: jobs in the output of qstat
 //   - capacity.go: queues and nodes
+//   - limits.go: what one job may request, and jobs that are over a limit by themselves
 package pbs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
 	"slices"
+	"sync/atomic"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
@@ -31,8 +33,9 @@ var Variables = batch.Variables{
 
 // System is a PBS server. It implements batch.System. The id of a job is its number, without the name of the server.
 type System struct {
-	runner program.Runner
-	user   string
+	runner   program.Runner
+	user     string
+	isRecent atomic.Bool // the server had recentVersion or a later one at the last call of Capacity
 }
 
 var _ batch.System = (*System)(nil)
@@ -44,7 +47,7 @@ func New() (*System, error) {
 		return nil, err
 	}
 	env := program.Inherit("PBS_CONF_FILE", "PBS_SERVER", "PBS_DEFAULT")
-	return &System{program.Runner{Env: env}, me}, nil
+	return &System{runner: program.Runner{Env: env}, user: me}, nil
 }
 
 // maxRefs is the greatest number of jobs in one command.
@@ -59,6 +62,9 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkTable(out); err != nil {
+		return nil, err
+	}
 	jobs, err := s.jobs(ctx, listedIDs(out), "-f")
 	var list []batch.Status
 	for _, j := range jobs {
@@ -68,9 +74,12 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 }
 
 func (s *System) jobs(ctx context.Context, ids []string, options ...string) (jobs []job, err error) {
+	if s.isRecent.Load() {
+		options = append(options, "-E") // one request for all jobs, instead of a connection for each
+	}
 	for some := range slices.Chunk(ids, maxRefs) {
 		out, err := s.query(ctx, "qstat", slices.Concat(options, some)...)
-		if err != nil {
+		if err := cmp.Or(err, checkReadable("qstat", out, "Job_Name", "job_state")); err != nil {
 			return nil, err
 		}
 		jobs = append(jobs, parseJobs(out)...)

@@ -11,21 +11,24 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/agent/batch/batchtest"
 	"consort/agent/batch/program"
 	"consort/shared/siteapi"
 )
 
-// useSamples replaces the commands by a script that prints the files in testdata. They are invented, in the
-// documented format of PBS; no real PBS has printed them.
-func useSamples(t *testing.T) *System {
-	const script = `#!/bin/sh
+// useSamples replaces the commands by a script that prints the files in testdata. OpenPBS 23.06 has printed the states,
+// exit statuses and comments of the jobs 6, 9, 10, 17 and 18. The rest is invented, in the documented format. cases
+// are lines of the script that come first.
+func useSamples(t *testing.T, cases ...string) *System {
+	script := `#!/bin/sh
 case "${0##*/} $*" in
+` + strings.Join(cases, "\n") + `
 'qstat -u ann') cat testdata/list ;;
-'qstat -f 1 5' | 'qstat -x -f 8 9') cat testdata/jobs; echo 'qstat: Unknown Job Id 99.head' >&2; exit 153 ;;
+'qstat -f -E 1 5' | 'qstat -x -f -E 8 9') cat testdata/jobs; echo 'qstat: Unknown Job Id 99.head' >&2; exit 153 ;;
 'qselect -x -u ann -N job9') echo 9.head.obs.example ;;
 'qstat -B -f') cat testdata/server ;;
 'qstat -f -Q') cat testdata/queues ;;
-'pbsnodes -a') cat testdata/nodes ;;
+'pbsnodes -av') cat testdata/nodes ;;
 'qdel 8') echo 'qdel: Job has finished 8.head' >&2; exit 35 ;;
 *) echo 'cannot connect to server head (errno=15010)' >&2; exit 255 ;;
 esac
@@ -37,7 +40,11 @@ esac
 		}
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	return &System{user: "ann"}
+	s := &System{user: "ann"}
+	if _, err := s.server(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
 }
 
 func sample(t testing.TB, name string) string {
@@ -54,7 +61,7 @@ func TestStatesAndCauses(t *testing.T) {
 		got = append(got, strings.TrimPrefix(string(j.status().State)+string(j.record().Cause), "ended"))
 	}
 	want := "queued stuck held stuck running suspended ending " +
-		"exited cancelled cancelled run-limit run-limit out-of-memory node-failed unknown exited"
+		"exited cancelled cancelled run-limit run-limit out-of-memory node-failed unknown exited preempted exited"
 	if strings.Join(got, " ") != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -89,10 +96,15 @@ func TestCapacity(t *testing.T) {
 	s := useSamples(t)
 	got, err := s.Capacity(t.Context())
 	want := []batch.Partition{
-		{Name: "workq", Nodes: 2, Cores: 64, MemoryBytes: 128 << 30, NodeCores: 32, NodeMemory: 64 << 30,
-			LongestWall: 168 * time.Hour},
+		{Name: "workq", Nodes: 2, Cores: 80, MemoryBytes: 96 << 30, NodeCores: 48, NodeMemory: 64 << 30,
+			LongestWall: 168 * time.Hour, Limits: siteapi.JobLimits{Cores: 70, MemoryBytes: 60 << 30},
+			Kinds: []siteapi.NodeKind{
+				{Count: 1, Cores: 32, MemoryBytes: 64 << 30}, {Count: 1, Cores: 48, MemoryBytes: 32 << 30},
+			}},
 		{Name: "gpu", Nodes: 1, Cores: 32, MemoryBytes: 64 << 30, NodeCores: 32, NodeMemory: 64 << 30, GPUs: 4, NodeGPUs: 4,
-			LongestWall: 12 * time.Hour, Unavailable: "the queue gpu is closed"},
+			LongestWall: 12 * time.Hour, Unavailable: "the queue gpu is closed",
+			Limits: siteapi.JobLimits{Nodes: 1, Cores: 16, GPUs: 2, MemoryBytes: 60 << 30},
+			Kinds:  []siteapi.NodeKind{{Count: 1, Cores: 32, GPUs: 4, MemoryBytes: 64 << 30}}},
 	}
 	if err != nil || !reflect.DeepEqual(got.Partitions, want) {
 		t.Errorf("%+v, %v", got, err)
@@ -104,6 +116,62 @@ func TestCapacity(t *testing.T) {
 	}
 	if text := problem(attributes{"pbs_version": "6.1.3"}, nil, 1); !strings.Contains(text, "Torque") {
 		t.Errorf("with Torque: %q", text)
+	}
+}
+
+// TestOverLimit: PBS has one message for a job that must wait for others, and for one that it will never take. OpenPBS
+// 23.06 has printed the first message; the second one is from its source.
+func TestOverLimit(t *testing.T) {
+	const (
+		ofUser = "would exceed per-user limit on resource ncpus in complex"
+		ofAll  = "would exceed limit on resource ncpus in complex"
+		noJobs = "'qstat -u ann') ;;"
+	)
+	for _, c := range []struct {
+		situation, message, queue string
+		cores                     int
+		want                      error
+	}{
+		{"alone over a limit of the user", ofUser, noJobs, 6, batch.ErrRejected},
+		{"over it with other jobs", ofUser, "", 6, batch.ErrBusy},
+		{"alone over a limit that the server shows", ofAll, "", 71, batch.ErrRejected},
+		{"over it with jobs of other users", ofAll, noJobs, 70, batch.ErrBusy},
+	} {
+		s := useSamples(t, c.queue, "qsub*) echo 'qsub: "+c.message+"' >&2; exit 1 ;;")
+		spec := batchtest.NewSpec(t, t.TempDir(), "true")
+		spec.Resources.Cores = c.cores
+		err := s.Submit(t.Context(), []batch.Spec{spec})[0].Err
+		if !errors.Is(err, c.want) || errors.Is(err, batch.ErrRejected) == errors.Is(err, batch.ErrBusy) ||
+			!strings.Contains(err.Error(), c.message) {
+			t.Errorf("%s: %v, want only %q, with the message of qsub", c.situation, err, c.want)
+		}
+	}
+}
+
+// TestLogIsWrittenDirectly: older versions would refuse the option.
+func TestLogIsWrittenDirectly(t *testing.T) {
+	for version, want := range map[string]string{"23.06.06": "1", "2022.1.3": "1", "PBSPro_13.1.0": "2"} {
+		s := useSamples(t, `'qstat -B -f') printf 'Server: head\n    pbs_version = `+version+`\n' ;;`,
+			"qsub*' -k oed '*) echo 1.head ;;", "qsub*) echo 2.head ;;")
+		if r := s.Submit(t.Context(), []batch.Spec{batchtest.NewSpec(t, t.TempDir(), "true")})[0]; r.ID != want {
+			t.Errorf("version %s: %+v, want the id %s (1: with -k oed)", version, r, want)
+		}
+	}
+}
+
+func TestUnreadable(t *testing.T) {
+	for _, answer := range []string{
+		`'qstat -u ann') echo '{"Jobs": {}}' ;;`,
+		`'qstat -u ann') printf 'Id Name\n--- ---\nhead/1 job1\n' ;;`,
+		`'qstat -f -E 1 5') printf 'Job Id: 1.head\n    name: job1\n' ;;`,
+		`'qstat -f -Q') echo '<queues/>' ;;`,
+		`'pbsnodes -av') echo '<nodes/>' ;;`,
+	} {
+		s := useSamples(t, answer)
+		isRefused := func(f batch.Finding) bool { return strings.Contains(f.Problem, "cannot read the output of") }
+		if findings := s.Check(t.Context()); !slices.ContainsFunc(findings, isRefused) {
+			t.Errorf("with %s: %+v, want that the output is refused", answer, findings)
+		}
 	}
 }
 
@@ -155,7 +223,7 @@ func FuzzOutput(f *testing.F) {
 				t.Errorf("%+v", r)
 			}
 		}
-		c, _ := capacity(nil, parseAttributes(out), parseAttributes(out))
+		c, _ := capacity("ann", nil, parseAttributes(out), parseAttributes(out))
 		for _, p := range c.Partitions {
 			if p.NodeCores > p.Cores || p.NodeMemory < 0 || p.LongestWall < 0 {
 				t.Errorf("%+v", p)

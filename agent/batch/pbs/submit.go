@@ -16,7 +16,7 @@ import (
 // Submit submits jobs, one after the other. There are no arrays, because PBS requires that it may run their members
 // again.
 func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result {
-	return program.SubmitEach(ctx, specs, s.submit)
+	return program.SubmitEach(ctx, specs, s.submitWithinLimits)
 }
 
 func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
@@ -28,8 +28,14 @@ func (s *System) submit(ctx context.Context, spec batch.Spec) (string, error) {
 	if err := program.CheckPlainPaths(spec); err != nil {
 		return "", err
 	}
+
+	args := options(spec)
+	if s.isRecent.Load() {
+		// PBS would copy the log after the end of the job, and keep its cores while that fails for a removed folder.
+		args = append(args, "-k", "oed")
+	}
 	return submittedID(s.runner.Run(ctx, program.Command{
-		Name: "qsub", Args: append(options(spec), "/dev/stdin"), Stdin: script, IsSubmit: true,
+		Name: "qsub", Args: append(args, "/dev/stdin"), Stdin: script, IsSubmit: true,
 	}))
 }
 
