@@ -47,7 +47,11 @@ func (s *System) resources(ctx context.Context) ([]resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decode[resource]("oarnodes", out)
+	list, err := decode[resource]("oarnodes", out)
+	if slices.ContainsFunc(list, func(r resource) bool { return r.State == "" }) {
+		return nil, unreadable("oarnodes", out)
+	}
+	return list, err
 }
 
 // Queue returns the jobs of the agent's account that have not ended.

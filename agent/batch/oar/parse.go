@@ -30,6 +30,10 @@ func (n number) time() time.Time {
 	return time.Unix(int64(n), 0).UTC()
 }
 
+func unreadable(command, out string) error {
+	return &batch.UnreadableError{Command: command, Output: out, Supported: "OAR 2.5, but not OAR 3"}
+}
+
 // decode returns the values of the JSON object that a command printed.
 func decode[T any](command, out string) ([]T, error) {
 	if out == "" { // there are no jobs
@@ -37,7 +41,7 @@ func decode[T any](command, out string) ([]T, error) {
 	}
 	var byID map[string]T
 	if err := json.Unmarshal([]byte(out), &byID); err != nil {
-		return nil, fmt.Errorf("%w: %s printed %.80q: %w", batch.ErrUnavailable, command, out, err)
+		return nil, unreadable(command, out)
 	}
 	return slices.Collect(maps.Values(byID)), nil
 }
@@ -66,8 +70,11 @@ type event struct {
 // parseJobs returns the jobs that can be of an agent, in the order of their submits.
 func parseJobs(out string) ([]job, error) {
 	jobs, err := decode[job]("oarstat", out)
+	if slices.ContainsFunc(jobs, func(j job) bool { return j.ID == 0 || j.State == "" }) { // OAR 3 has other keys
+		return nil, unreadable("oarstat", out)
+	}
 	slices.SortFunc(jobs, func(a, b job) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.DeleteFunc(jobs, func(j job) bool { return j.ID == 0 || !batch.ValidName(j.Name) }), err
+	return slices.DeleteFunc(jobs, func(j job) bool { return !batch.ValidName(j.Name) }), err
 }
 
 // states are OAR's states. Others are those of a job which may run, such as Launching. If a job counted as waiting
@@ -213,5 +220,8 @@ func partition(list []resource) batch.Partition {
 	}
 	share := slices.Min(shares)
 	p.MemoryBytes, p.NodeMemory = share*int64(p.Cores), share*int64(p.NodeCores)
+	for _, n := range cores {
+		p.CountNode(n, 0, share*int64(n))
+	}
 	return p
 }

@@ -2,6 +2,7 @@ package oar
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,11 +44,27 @@ func TestRecords(t *testing.T) {
 	}
 }
 
+// TestOAR3IsRefused has invented samples, with the keys and the shapes that the source of OAR 3 prints.
+func TestOAR3IsRefused(t *testing.T) {
+	_, ofJobs := parseJobs(`{"1": {"id": 1, "name": "a", "state": "Running", "start_time": 1800000000}}`)
+	_, ofNodes := decode[resource]("oarnodes", `[{"id": 1, "network_address": "a", "state": "Alive"}]`)
+	for _, err := range []error{ofJobs, ofNodes} {
+		var unreadable *batch.UnreadableError
+		if !errors.As(err, &unreadable) || !strings.Contains(err.Error(), "not OAR 3") {
+			t.Errorf("got %v, want an error that names OAR 3", err)
+		}
+	}
+}
+
 func TestMemoryIsReservedByCores(t *testing.T) {
 	list, err := decode[resource]("oarnodes", someNodes)
 	has := partition(list)
 	if has.Nodes != 2 || has.Cores != 3 || has.NodeMemory != 4<<30 {
 		t.Fatalf("%+v, %v", has, err)
+	}
+	want := []siteapi.NodeKind{{Count: 1, Cores: 1, MemoryBytes: 2 << 30}, {Count: 1, Cores: 2, MemoryBytes: 4 << 30}}
+	if !slices.Equal(has.Kinds, want) {
+		t.Errorf("kinds of nodes %+v, want %+v", has.Kinds, want)
 	}
 	for _, c := range []struct {
 		job, node int64
