@@ -161,35 +161,28 @@ func noProfile(t *testing.T, s *System, _ *sitetest.Site) {
 	j.WaitEnd(batch.Exited)
 }
 
-// TestSilentNode stops the daemon of the node. Jobs end only when they are aborted, or when their wall time is over.
+// TestSilentNode stops the daemon of the node. Its jobs fail, whether their wall time is over or not.
 func TestSilentNode(t *testing.T) {
 	t.Parallel()
 	sitetest.AsAccount(t, sitetest.GridEngine, sitetest.Options{}, func(t *testing.T, site *sitetest.Site) {
 		site.Run("sh", "-c", `cd "$0" && qconf -sconf | sed 's/^max_unheard.*/max_unheard 00:00:12/' >global &&
 			qconf -Mconf global`, site.Dir)
 		s := newSystem(t)
-		aborted, healthy := startJob(t, s), startJob(t, s)
+		aborted, unlimited := startJob(t, s), startJob(t, s)
 		spec := newSpec(t, "echo up; exec sleep 600")
 		spec.RunLimit = time.Hour
-		late := batchtest.Track(t, s, spec)
-		late.Output("up")
+		limited := batchtest.Track(t, s, spec)
+		limited.Output("up")
 
 		site.Freeze("execd")
-		defer site.Thaw("execd")
 		aborted.Cancel()
-		aborted.WaitState(batch.Ended)
-
-		out := site.Run("qstat", "-xml", "-u", sitetest.Account, "-r", "-f", "-ne")
-		for after, want := range map[time.Duration]batch.Cause{time.Hour: "", 2 * time.Hour: batch.NodeFailed} {
-			list, err := parseQueue(out, time.Now().Add(after))
-			causes := map[string]batch.Cause{}
-			for _, listed := range list {
-				causes[listed.ID] = listed.Cause
-			}
-			if err != nil || len(list) != 3 || causes[late.Ref().ID] != want || causes[healthy.Ref().ID] != "" {
-				t.Errorf("after %v: %+v, %v", after, list, err)
-			}
+		for _, j := range []batchtest.Tracked{aborted, unlimited, limited} {
+			j.WaitState(batch.Ended)
 		}
+
+		site.Thaw("execd") // the jobs leave the queue, so the Tracker has deleted them
+		unlimited.WaitEnd(batch.NodeFailed)
+		limited.WaitEnd(batch.NodeFailed)
 	})
 }
 

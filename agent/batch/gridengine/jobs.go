@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -47,33 +48,49 @@ func (j listedJob) isLost(now time.Time) bool {
 	return j.isNodeSilent && isOver
 }
 
-func parseListing(out string) (listing, error) {
-	var l listing
-	if err := xml.Unmarshal([]byte(strings.ToValidUTF8(out, "?")), &l); err != nil {
-		return listing{}, fmt.Errorf("%w: read the answer of qstat: %w", batch.ErrUnavailable, err)
-	}
-	return l, nil
-}
-
-func parseQueue(out string, now time.Time) ([]batch.Status, error) {
-	l, err := parseListing(out)
-	jobs := append(l.Running, l.Waiting...)
+// jobs returns all jobs of the listing.
+func (l listing) jobs() []listedJob {
+	jobs := slices.Concat(l.Running, l.Waiting)
 	for _, in := range l.Instances {
 		for _, j := range in.Jobs {
 			j.Instance, j.isNodeSilent = in.Name, strings.Contains(in.State, "u")
 			jobs = append(jobs, j)
 		}
 	}
+	return jobs
+}
 
+func parseListing(out string) (listing, error) {
+	var l listing
+	err := xml.Unmarshal([]byte(strings.ToValidUTF8(out, "?")), &l)
+	if strings.Contains(out, "<comunication_error") { // qstat spells it so
+		return listing{}, fmt.Errorf("%w: qstat reports a communication error", batch.ErrUnavailable)
+	}
+
+	jobs := l.jobs()
+	isIncomplete := func(j listedJob) bool { return j.Number == "" || j.Name == "" || j.State == "" }
+	if err != nil || len(jobs) < strings.Count(out, "<JB_job_number") || slices.ContainsFunc(jobs, isIncomplete) {
+		return listing{}, &batch.UnreadableError{
+			Command: "qstat", Output: out, Supported: "Grid Engine with the XML format of version 8.1",
+		}
+	}
+	return l, nil
+}
+
+func parseQueue(out string, now time.Time) ([]batch.Status, error) {
+	l, err := parseListing(out)
 	var list []batch.Status
-	for _, j := range jobs {
+	for _, j := range l.jobs() {
 		s := batch.Status{Ref: newRef(j.Number, j.Task, j.Name), State: parseState(j.State), Start: parseTime(j.Start)}
 		_, s.Node, _ = strings.Cut(j.Instance, "@")
 		if s.State == batch.Stuck {
 			s.Reason = "it is in the error state " + j.State
 		}
+		if j.isNodeSilent { // the Tracker ends the job if that lasts
+			s.Cause, s.Reason = batch.NodeFailed, "its node does not answer"
+		}
 		if j.isLost(now) {
-			s.State, s.Cause, s.Reason = batch.Ended, batch.NodeFailed, "its node does not answer"
+			s.State = batch.Ended
 		}
 		list = append(list, s)
 	}
@@ -195,9 +212,10 @@ func cause(f map[string]string, ran time.Duration) (cause batch.Cause, reason st
 	return batch.Unknown, reason
 }
 
-// parseTime reads a time of qstat or qacct. It returns the zero time for other text.
+// parseTime reads a time of qstat or qacct. Open Cluster Scheduler has the last format, with microseconds. It returns
+// the zero time for other text.
 func parseTime(text string) time.Time {
-	for _, layout := range []string{"2006-01-02T15:04:05", time.ANSIC} {
+	for _, layout := range []string{"2006-01-02T15:04:05", time.ANSIC, time.DateTime} {
 		if t, err := time.Parse(layout, text); err == nil {
 			return t
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // recorded returns the output of a command of Grid Engine 8.1.9.
@@ -50,6 +51,25 @@ func TestParseQueue(t *testing.T) {
 			t.Errorf("%.30q: %v", out, err)
 		}
 	}
+}
+
+// TestOtherFormats has invented changes of a real answer.
+func TestOtherFormats(t *testing.T) {
+	for _, element := range []string{"job_list", "JB_job_number", "JB_name", "queue_info"} {
+		var unreadable *batch.UnreadableError
+		out := strings.ReplaceAll(recorded(t, "qstat.xml"), element, "other")
+		if list, err := parseQueue(out, time.Now()); !errors.As(err, &unreadable) {
+			t.Errorf("without %s: %d jobs, %v; want that the answer is refused", element, len(list), err)
+		}
+	}
+}
+
+// TestTimesOfOpenClusterScheduler has an invented record, with times as the source of that system prints them.
+func TestTimesOfOpenClusterScheduler(t *testing.T) {
+	r := parseHistory("jobnumber 6\nstart_time 2026-01-02 03:04:05.250000\nend_time 2026-01-02 03:05:05.750000\n" +
+		"failed 37\nexit_status 137\ncategory -l h_rt=60\n")[0].Record
+	compare(t, r.Start, time.Date(2026, 1, 2, 3, 4, 5, 250e6, time.UTC))
+	compare(t, r.Cause, batch.OverRunLimit)
 }
 
 func TestParseState(t *testing.T) {
@@ -96,6 +116,10 @@ func TestParseCapacity(t *testing.T) {
 	compare(t, got, []string{
 		"* 1 8 8 23 0 true", "long.q 1 8 8 23 2940 true", "main.q 0 0 1 0 0 false", "short.q 1 8 1 23 10 true",
 	})
+	for queue, cores := range map[string]int{"*": 8, "short.q": 1} {
+		p := c.Partition(queue)
+		compare(t, p.Kinds, []siteapi.NodeKind{{Count: 1, Cores: cores, MemoryBytes: p.NodeMemory}})
+	}
 }
 
 func TestCheckPlacement(t *testing.T) {
@@ -124,4 +148,18 @@ func FuzzParse(f *testing.F) {
 			t.Error("no partition")
 		}
 	})
+}
+
+// TestWallTimeOnSilentNode has an invented answer.
+func TestWallTimeOnSilentNode(t *testing.T) {
+	const out = `<job_info><queue_info><Queue-List><name>main.q@n1</name><state>au</state><job_list>
+		<JB_job_number>2</JB_job_number><JB_name>run</JB_name><state>r</state>
+		<JAT_start_time>2026-01-02T03:00:00</JAT_start_time><hard_request name="h_rt">3600</hard_request>
+		</job_list></Queue-List></queue_info></job_info>`
+	for minutes, want := range map[int]batch.State{59: batch.Running, 61: batch.Ended} {
+		list, err := parseQueue(out, time.Date(2026, 1, 2, 3, minutes, 0, 0, time.UTC))
+		if err != nil || list[0].State != want || list[0].Cause != batch.NodeFailed {
+			t.Errorf("after %d minutes: %+v, %v; want %s on a failed node", minutes, list, err, want)
+		}
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
+	"consort/shared/siteapi"
 )
 
 // instance is a queue on one node.
@@ -86,15 +87,17 @@ func parseCapacity(out string, parallel []string) (batch.Capacity, error) {
 // partition adds up instances. A node that is in several queues counts once.
 func partition(name string, instances []instance, parallel []string) batch.Partition {
 	p := batch.Partition{Name: name, NodeCores: 1}
-	slots := map[string]int{}
+	slots, nodes := map[string]int{}, map[string]siteapi.NodeKind{}
 	var walls []time.Duration
 	for _, in := range instances {
 		// What one job can get does not change while a node is down.
 		memory := int64(parseAmount(in.resource("mem_total")))
 		p.NodeMemory = max(p.NodeMemory, memory)
+		cores := 1
 		if slices.Contains(parallel, in.Name) {
-			p.NodeCores = max(p.NodeCores, in.Slots)
+			cores = in.Slots
 		}
+		p.NodeCores = max(p.NodeCores, cores)
 		walls = append(walls, in.longestWall())
 		if !in.isUp() {
 			continue
@@ -106,8 +109,12 @@ func partition(name string, instances []instance, parallel []string) batch.Parti
 		}
 		p.Cores += max(0, in.Slots-slots[node])
 		slots[node] = max(slots[node], in.Slots)
+		nodes[node] = siteapi.NodeKind{Cores: max(nodes[node].Cores, cores), MemoryBytes: memory}
 	}
 
+	for _, n := range nodes {
+		p.CountNode(n.Cores, 0, n.MemoryBytes)
+	}
 	if len(walls) > 0 && !slices.Contains(walls, 0) {
 		p.LongestWall = slices.Max(walls)
 	}
