@@ -66,7 +66,7 @@ func (s *System) jobs(ctx context.Context, command string, args ...string) ([]jo
 	if err != nil {
 		return nil, err
 	}
-	return parseAds[job](out)
+	return parseAds[job](command, out)
 }
 
 // maxRefs is the greatest number of jobs in one command.

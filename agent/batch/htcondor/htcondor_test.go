@@ -106,7 +106,7 @@ func resources(t *testing.T, s *System, _ *sitetest.Site) {
 	spec.Owner = "eve\"\nqueue $(x)"
 	spec.Resources.Tasks, spec.Resources.Cores, spec.Resources.GPUs, spec.Resources.MemoryBytes = 2, 3, 1, 512<<20
 	spec.Placement = batch.Placement{
-		Account: "survey", Options: []string{"+Project = 7", "requirements = TARGET.TotalCpus > 1"},
+		Account: "survey", Options: []string{"+Project = 7", "requirements = TARGET.TotalCpus > 1", "request_disk = 2M"},
 	}
 	j := batchtest.Track(t, s, spec)
 	j.WaitEnd(batch.Exited)
@@ -133,6 +133,8 @@ func refused(t *testing.T, s *System, _ *sitetest.Site) {
 		{func(s *batch.Spec) { s.Placement.Options = []string{"+Project = 0"} }, batch.ErrRejected},
 		{func(s *batch.Spec) { s.Placement.Options = []string{"+Project = ("} }, batch.ErrRejected},
 		{func(s *batch.Spec) { s.Placement.Options = []string{`requirements = Arch == "VAX"`} }, batch.ErrBusy},
+		{func(s *batch.Spec) { s.Placement.Options = []string{"request_disk = 900 TB"} }, batch.ErrRejected},
+		{func(s *batch.Spec) { s.Placement.Options = []string{"request_disk = 1e6 * 1e6"} }, batch.ErrRejected},
 	} {
 		spec := newSpec(t, "true")
 		c.change(&spec)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,14 +21,23 @@ func attributes[Ad any]() string {
 	return strings.Join(names, ",")
 }
 
+// ad is a job or a slot.
+type ad interface {
+	// isComplete reports whether it has the attributes that HTCondor always sets.
+	isComplete() bool
+}
+
 // parseAds reads the output of a command with the option -json. For an empty list, some commands print nothing.
-func parseAds[Ad any](out string) ([]Ad, error) {
+func parseAds[Ad ad](command, out string) ([]Ad, error) {
 	if strings.TrimSpace(out) == "" {
 		return nil, nil
 	}
 	var ads []Ad
-	if err := json.Unmarshal([]byte(out), &ads); err != nil {
-		return nil, fmt.Errorf("%w: read the answer of HTCondor: %w", batch.ErrUnavailable, err)
+	err := json.Unmarshal([]byte(out), &ads)
+	if err != nil || slices.ContainsFunc(ads, func(a Ad) bool { return !a.isComplete() }) {
+		return nil, &batch.UnreadableError{
+			Command: command, Output: out, Supported: "HTCondor with the JSON format of version 23",
+		}
 	}
 	return ads, nil
 }
@@ -68,6 +78,8 @@ const (
 	heldAtSubmit   = 15
 	heldForMemory  = 34
 )
+
+func (j job) isComplete() bool { return j.ClusterID > 0 && j.JobStatus > 0 }
 
 func (j job) ref() batch.Ref {
 	return batch.Ref{ID: fmt.Sprintf("%d.%d", j.ClusterID, j.ProcID), Name: j.JobBatchName, Index: j.ConsortIndex}

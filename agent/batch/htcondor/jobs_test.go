@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // recorded returns the output of a command of HTCondor 23.9.
@@ -31,7 +32,7 @@ func compare[T any](t *testing.T, got, want T) {
 
 func describe(t *testing.T, file string, line func(job) string) (lines []string) {
 	t.Helper()
-	jobs, err := parseAds[job](recorded(t, file))
+	jobs, err := parseAds[job]("condor_q", recorded(t, file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,9 +53,25 @@ func TestQueue(t *testing.T) {
 		"7.0 waits queued [] no free machine takes it",
 		"11.0 suspended suspended [vm]",
 	})
-	if _, err := parseAds[job](recorded(t, "queue.json")[:600]); !errors.Is(err, batch.ErrUnavailable) {
+	if _, err := parseAds[job]("condor_q", recorded(t, "queue.json")[:600]); !errors.Is(err, batch.ErrUnavailable) {
 		t.Errorf("half of an answer: %v", err)
 	}
+}
+
+func TestUnreadable(t *testing.T) {
+	for _, out := range []string{`[{"Id": "2.0"}]`, `{"jobs": []}`, "ClusterId = 2"} { // invented
+		var unreadable *batch.UnreadableError
+		if jobs, err := parseAds[job]("condor_q", out); !errors.As(err, &unreadable) {
+			t.Errorf("%s: %v, %v; want that it is refused", out, jobs, err)
+		}
+	}
+}
+
+func TestKindsOfSlots(t *testing.T) {
+	small, large := slot{"a", 4, 0, 8192}, slot{"b", 2, 1, 16384}
+	compare(t, pool([]slot{small, large, small}).Kinds, []siteapi.NodeKind{
+		{Count: 1, Cores: 2, GPUs: 1, MemoryBytes: 16 << 30}, {Count: 2, Cores: 4, MemoryBytes: 8 << 30},
+	})
 }
 
 func TestHistory(t *testing.T) {
@@ -106,9 +123,9 @@ func FuzzParseAds(f *testing.F) {
 	f.Add(recorded(f, "queue.json"))
 	f.Add(recorded(f, "history.json"))
 	f.Fuzz(func(t *testing.T, out string) {
-		slots, _ := parseAds[slot](out)
+		slots, _ := parseAds[slot]("condor_q", out)
 		pool(slots)
-		jobs, _ := parseAds[job](out)
+		jobs, _ := parseAds[job]("condor_q", out)
 		for _, j := range jobs {
 			if j.record().Succeeded() && j.status().State != batch.Ended {
 				t.Errorf("success without an end: %+v", j)

@@ -19,6 +19,8 @@ type slot struct {
 	TotalSlotMemory              float64 // MiB
 }
 
+func (s slot) isComplete() bool { return s.Machine != "" }
+
 // knownSlot is a slot that has met requirements.
 type knownSlot struct {
 	slot
@@ -45,7 +47,7 @@ func (s *System) slots(ctx context.Context, requirements string) ([]slot, error)
 	if err != nil {
 		return nil, err
 	}
-	slots, err := parseAds[slot](out)
+	slots, err := parseAds[slot]("condor_status", out)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,6 +87,7 @@ func pool(slots []slot) batch.Partition {
 		cores, gpus, memory := int(s.TotalSlotCPUs), int(s.TotalSlotGPUs), int64(s.TotalSlotMemory)<<20
 		p.Cores, p.GPUs, p.MemoryBytes = p.Cores+cores, p.GPUs+gpus, p.MemoryBytes+memory
 		p.NodeCores, p.NodeGPUs, p.NodeMemory = max(p.NodeCores, cores), max(p.NodeGPUs, gpus), max(p.NodeMemory, memory)
+		p.CountNode(cores, gpus, memory) // a job must fit one slot
 	}
 	if p.Nodes = len(machines); p.Nodes == 0 {
 		p.Unavailable = noMachine
@@ -100,11 +103,17 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 			int64(s.TotalSlotMemory) >= mebibytes(r.MemoryBytes)
 	}
 
-	if s.hadSlot(wanted, fits) {
+	disk := option(spec.Placement, "request_disk")
+	withDisk := wanted + hasDisk(disk)
+	if s.hadSlot(withDisk, fits) {
 		return nil
 	}
 
 	slots, err := s.slots(ctx, wanted)
+	large := slots
+	if err == nil && disk != "" {
+		large, err = s.slots(ctx, withDisk)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", batch.ErrBusy, err)
@@ -113,8 +122,25 @@ func (s *System) checkFit(ctx context.Context, spec batch.Spec) error {
 	case !slices.ContainsFunc(slots, fits):
 		return fmt.Errorf("%w: no machine has %d cores, %d GPUs and %d MiB of memory for one job",
 			batch.ErrRejected, r.TotalCores(), r.TotalGPUs(), mebibytes(r.MemoryBytes))
+	case !slices.ContainsFunc(large, fits):
+		return fmt.Errorf("%w: no machine that is large enough for the job has the disk for request_disk = %s; "+
+			"lower that option in the site's policy", batch.ErrRejected, disk)
 	}
 	return nil
+}
+
+var sizeWithUnit = regexp.MustCompile(`^(?i)([0-9.]+) *([KMGT])B?$`)
+
+// hasDisk returns the term that a slot must meet for a value of request_disk, which is a size or an expression in KiB.
+// Every slot meets an expression that depends on the job.
+func hasDisk(request string) string {
+	if request == "" {
+		return ""
+	}
+	if m := sizeWithUnit.FindStringSubmatch(request); m != nil {
+		request = fmt.Sprintf("%s * %d", m[1], int64(1)<<(10*strings.Index("KMGT", strings.ToUpper(m[2]))))
+	}
+	return fmt.Sprintf(" && (TotalSlotDisk >= (%s)) =!= false", request)
 }
 
 func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }

@@ -140,6 +140,16 @@ func requirements(p batch.Placement) string {
 	return strings.Join(all, " && ")
 }
 
+// option returns the value of a submit command in the options of a placement, or "". The last one counts.
+func option(p batch.Placement, name string) (value string) {
+	for _, o := range p.Options {
+		if m := optionPattern.FindStringSubmatch(o); m != nil && m[1] == name {
+			value = strings.TrimSpace(m[2])
+		}
+	}
+	return value
+}
+
 var (
 	optionPattern = regexp.MustCompile(`^(\+?[A-Za-z]\w*) *= *(\S.*)$`)
 
