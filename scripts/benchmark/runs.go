@@ -22,7 +22,7 @@ description = "For benchmarks: writes the time at which it began."
 licence = { code = "Apache-2.0", results = "CC0-1.0" }
 people = [{ name = "Consort developers", role = "Author" }]
 files = ["stamp.sh"]
-resources = { cores = 1, memory = "16 MiB" }
+resources = { cores = 1, memory = { default = "16 MiB", max = "256 MiB" } }
 
 [run]
 script = "stamp.sh"

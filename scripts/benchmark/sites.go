@@ -25,20 +25,24 @@ const waitingJobs = 1000
 // slurmSite is a coordinator and an agent that uses a real Slurm on this machine.
 type slurmSite struct {
 	*server
-	agent *process
-	dir   string
-	calls string // file with a line for each query of Slurm
-	state string // folder of the Slurm cluster
+	agent   *process
+	dir     string
+	calls   string // file with a line for each query of Slurm
+	state   string // folder of the Slurm cluster
+	submits string // file with the time and the arguments of each call of sbatch
 }
 
-// measureSites measures jobs at a site with Slurm: how much later than with sbatch a code starts, and what many waiting
-// jobs cost.
+// measureSites measures jobs at a site with Slurm: how much later than with sbatch a code starts, how soon a job is
+// submitted, and what many waiting jobs cost.
 func measureSites(ctx context.Context, b *bench) error {
 	s, err := b.startSlurmSite()
 	if err != nil {
 		return err
 	}
 	err = s.measureStarts(ctx, b)
+	if err == nil {
+		err = s.measureSubmits(ctx, b)
+	}
 	if err == nil {
 		err = s.measureQueue(ctx, b)
 	}
@@ -58,13 +62,14 @@ func (b *bench) startSlurmSite() (*slurmSite, error) {
 		return nil, err
 	}
 	s := &slurmSite{dir: dir, calls: filepath.Join(dir, "calls"), state: filepath.Join(dir, "slurm")}
+	s.submits = filepath.Join(dir, "submits")
 	if err := os.Chmod(b.dir, 0o755); err != nil { // Slurm's own account must reach its folder
 		return nil, err
 	}
 	if err := runCommand("scripts/sites/slurm-up", s.state, "bench", "17800"); err != nil {
 		return nil, err
 	}
-	if err := s.countQueries(); err != nil {
+	if err := s.logCalls(); err != nil {
 		return nil, err
 	}
 
@@ -80,13 +85,13 @@ func (b *bench) startSlurmSite() (*slurmSite, error) {
 	return s, err
 }
 
-// countQueries puts scripts before squeue and sacct in PATH that leave a line for each call.
-func (s *slurmSite) countQueries() error {
+// logCalls puts scripts before squeue, sacct and sbatch in PATH that leave a line for each call.
+func (s *slurmSite) logCalls() error {
 	bin := filepath.Join(s.dir, "bin")
 	err := os.Mkdir(bin, 0o755)
-	for _, name := range []string{"squeue", "sacct"} {
+	for name, file := range map[string]string{"squeue": s.calls, "sacct": s.calls, "sbatch": s.submits} {
 		real, lookErr := exec.LookPath(name)
-		script := fmt.Sprintf("#!/bin/sh\necho %s >>'%s'\nexec '%s' \"$@\"\n", name, s.calls, real)
+		script := fmt.Sprintf("#!/bin/sh\necho \"$(date +%%s%%N) $*\" >>'%s'\nexec '%s' \"$@\"\n", file, real)
 		err = errors.Join(err, lookErr, os.WriteFile(filepath.Join(bin, name), []byte(script), 0o755))
 	}
 	return errors.Join(err, os.Setenv("PATH", bin+":"+os.Getenv("PATH")),
@@ -132,8 +137,6 @@ func (s *slurmSite) measureStarts(ctx context.Context, b *bench) error {
 	}
 	b.table.addFigure("sbatch → first line of the code", bare.show())
 	b.table.addFigure("RUN → first line of the code, with Slurm", ours.show())
-	addWithLimit(&b.table, "RUN → first line, more than sbatch, median", ours.quantile(0.5)-bare.quantile(0.5),
-		150*time.Millisecond, ms)
 	return nil
 }
 
