@@ -43,7 +43,8 @@ func parseAttributes(out string) (list []attributes) {
 }
 
 func unreadable(command, out string) error {
-	return &batch.UnreadableError{Command: command, Output: out, Supported: "OpenPBS, and PBS Professional from version 13"}
+	const supported = "OpenPBS, and PBS Professional from version 13"
+	return &batch.UnreadableError{Command: command, Output: out, Supported: supported}
 }
 
 // checkReadable returns an error if a command has printed something, but no object with all the keys.
