@@ -3,10 +3,12 @@
 // than those of its account. After a restart it continues from its journal.
 //
 //   - poll.go: polls, accepts leases, and offers free slots
-//   - batchsystem.go: the supported batch systems, and what they have for jobs
+//   - offer.go: what a poll offers
+//   - batchsystem.go: the supported batch systems
+//   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
 //   - push.go: the SFTP servers that outputs are sent to
-//   - sandbox.go: what jobs must not see or change
+//   - sandbox.go: what jobs must not see or change; exposure.go: whether they can; layout.go: a safe folder
 //
 // Package attempt runs one attempt, from its lease to its commit. The packages below batch are the adapters to batch
 // systems.
@@ -68,6 +70,8 @@ type Agent struct {
 
 	wg   sync.WaitGroup
 	stop context.CancelCauseFunc
+
+	exposed exposureCache
 
 	slotMu sync.Mutex // held while an attempt takes a slot
 
@@ -169,7 +173,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	if err := a.openBatch(state("batch"), &opened); err != nil {
 		return nil, err
 	}
-	rt.Batch = a.batch
+	rt.Batch, rt.Submitted, a.policy.batchProblem = a.batch, a.policy.refusals.submitted, a.batch.Problem
 	return opened.closeAll, nil
 }
 
@@ -222,6 +226,9 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.batch.Run(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
+	a.wg.Go(func() {
+		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
+	})
 
 	if err := a.keepPolling(ctx); err != nil {
 		return err

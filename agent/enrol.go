@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/pem"
@@ -44,6 +45,7 @@ type EnrolConfig struct {
 type Enrolled struct {
 	Site, Cluster string
 	System        string   // the batch system in agent.toml
+	Work          string   // the work folder in agent.toml; empty: it has none
 	ConfigFile    string   // agent.toml
 	PolicyFile    string   // policy.toml
 	Fingerprint   string   // of the site's new key, to compare with the one that the coordinators show
@@ -71,6 +73,10 @@ func Enrol(ctx context.Context, cfg EnrolConfig) (*Enrolled, error) {
 		return nil, fmt.Errorf("%w: %s", ErrEnrolled, configFile)
 	}
 
+	if cfg.Work, err = makeWorkFolder(cfg, dir); err != nil {
+		return nil, err
+	}
+
 	conf, err := tlsconfig.Client(cfg.CAFile)
 	if err != nil {
 		return nil, err
@@ -92,6 +98,25 @@ func Enrol(ctx context.Context, cfg EnrolConfig) (*Enrolled, error) {
 	return writeEnrolment(dir, configFile, cfg, answer, public)
 }
 
+// makeWorkFolder returns the absolute path of the work folder, or nothing for the default of local. A relative path is
+// relative to dir, as in agent.toml.
+func makeWorkFolder(cfg EnrolConfig, dir string) (string, error) {
+	work := cfg.Work
+	if work == "" && cmp.Or(cfg.Batch.System, systemLocal) == systemLocal {
+		return "", nil
+	}
+	work = cmp.Or(work, "work")
+	paths := config.Paths{File: "--work", Dir: dir}
+	paths.Resolve("work", &work)
+	if err := paths.Err(); err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(work, 0o700); err != nil {
+		return "", fmt.Errorf("make the work folder: %w", err)
+	}
+	return work, nil
+}
+
 // writeEnrolment writes agent.toml for the answer of the coordinators, and a policy that allows nothing if there is
 // none.
 func writeEnrolment(
@@ -110,17 +135,14 @@ func writeEnrolment(
 
 	f := configFile{
 		Servers: []string{strings.TrimRight(cfg.Server, "/")}, Site: answer.Site, Cluster: answer.ClusterID,
-		Key: "agent.key", State: "state", Policy: "policy.toml",
+		Key: filepath.Join(dir, "agent.key"), State: filepath.Join(dir, "state"), Policy: enrolled.PolicyFile,
 		Batch: batchTable{System: cfg.Batch.System, Slots: cfg.Batch.Slots, Cores: cfg.Batch.Cores,
 			Memory: config.Size(cfg.Batch.MemoryBytes)},
 	}
 	if f.Batch.System == "" {
 		f.Batch.System = systemLocal
 	}
-	if f.Work = cfg.Work; f.Work == "" && f.Batch.System != systemLocal {
-		f.Work = "work"
-	}
-	enrolled.System = f.Batch.System
+	f.Work, enrolled.Work, enrolled.System = cfg.Work, cfg.Work, f.Batch.System
 	if cfg.CAFile != "" {
 		if f.CA, err = filepath.Abs(cfg.CAFile); err != nil {
 			return nil, fmt.Errorf("find the CA file: %w", err)

@@ -16,8 +16,12 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 	c := siteapi.Capabilities{
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
+		Limits:       part.Limits,
 		ScratchBytes: roundDown(freeSpace(a.rt.Dir)),
 		Features:     append(siteapi.FeatureLevels(definition.KnownLevel), siteapi.FeatureUnpack),
+	}
+	if len(part.Kinds) > 1 && len(part.Kinds) <= siteapi.MaxKinds { // one kind is like the largest node
+		c.Kinds = part.Kinds
 	}
 	if batchSystems[a.cfg.Batch.System].oneNode {
 		c.Nodes, c.GPUs = 1, part.NodeGPUs
@@ -53,6 +57,7 @@ func (a *Agent) totalCapacity() siteapi.Capacity {
 // part of the batch system that each selects. If the administrator has drained the site, it accepts none.
 func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
+	s.exposure = a.knownExposure()
 	if drained, reason := status.Drained(a.cfg.State); drained {
 		s.drain, s.problem = true, "the administrator has drained the site"
 		if reason != "" {
@@ -69,7 +74,7 @@ func (a *Agent) offer() policySummary {
 	s.accepts = slices.Clone(s.accepts)
 	blocked := 0
 	for i, p := range s.placements {
-		if s.accepts[i].Problem = a.batch.Problem(p); s.accepts[i].Problem != "" {
+		if s.accepts[i].Problem = a.policy.problem(s.accepts[i].Definition, p); s.accepts[i].Problem != "" {
 			blocked++
 		}
 	}

@@ -38,7 +38,7 @@ func TestPartitionRules(t *testing.T) {
 		cfg: Config{State: dir, Work: dir}, logger: logger, batch: tracker, rt: &attempt.Runtime{Dir: dir},
 		policy: openPolicy(path, dir, func(batch.Placement) error { return nil }, logger),
 	}
-	a.policy.capabilities = a.capabilities
+	a.policy.capabilities, a.policy.batchProblem = a.capabilities, tracker.Problem
 
 	want := siteapi.Capacity{Slots: 256, Cores: 256, GPUs: 8, MemoryBytes: 4 << 40}
 	if got := a.totalCapacity(); got != want {

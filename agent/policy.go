@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,9 @@ type policyFile struct {
 	checkPlacement func(batch.Placement) error
 	// capabilities returns what one attempt may use in a part of the batch system. It is set before the first lease.
 	capabilities func(batch.Placement) siteapi.Capabilities
+	// batchProblem returns why a part of the batch system takes no jobs at the moment. It is set with capabilities.
+	batchProblem func(batch.Placement) string
+	refusals     refusals
 
 	mu      sync.Mutex
 	policy  *policy.Policy // the last one that could be read
@@ -101,6 +105,7 @@ func (p *policyFile) read() error {
 		return err
 	}
 	if p.policy == nil || !reflect.DeepEqual(p.policy, now) { // not after each new pin
+		p.refusals.forget()
 		for _, warning := range append(now.Ignored.Warnings(), now.Warnings...) {
 			p.logger.Warn(warning)
 		}
@@ -194,6 +199,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Fits: func(rule *policy.Rule) bool {
 			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
+		Paused: func(rule *policy.Rule) bool { return p.problem(rule.Definition, PlacementOf(rule)) != "" },
 	})
 	if err != nil {
 		return attempt.Permission{}, err
@@ -202,7 +208,13 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	permission, err := permissionOf(now, d)
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
+	p.refusals.allowed(d, permission.Placement)
 	return permission, err
+}
+
+// problem returns why a rule gets no jobs at the moment. It is empty if it does.
+func (p *policyFile) problem(definition string, where batch.Placement) string {
+	return cmp.Or(p.batchProblem(where), p.refusals.problem(definition, where))
 }
 
 // permissionOf returns what a policy gives to a code under any rule.
@@ -233,6 +245,7 @@ type policySummary struct {
 	images     siteapi.Images
 	drain      bool   // true: no job is accepted
 	problem    string // why
+	exposure   Exposure
 }
 
 func (r policySummary) equal(other policySummary) bool { return reflect.DeepEqual(r, other) }

@@ -174,7 +174,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		WorkFolderID: a.rt.WorkFolderID, Capabilities: capabilities(batch.Placement{}),
 		Free: a.freeCapacity(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
-		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{},
+		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes

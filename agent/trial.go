@@ -1,59 +1,66 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"consort/agent/attempt"
 	"consort/agent/batch"
-	"consort/agent/jobfile"
-	"consort/shared/ids"
-	"consort/shared/retry"
+	"consort/agent/policy"
+	"consort/shared/definition"
+	"consort/shared/shellword"
+	"consort/shared/siteapi"
 )
 
 // LoadKey reads the site's private key. It refuses a file that other accounts can read.
 func (c *Config) LoadKey() (ed25519.PrivateKey, error) { return loadKey(c.KeyFile) }
 
-// ErrNotShared means that a trial job ended, but its files did not appear in the work folder here.
-var ErrNotShared = errors.New("the compute nodes do not write to the work folder of this machine")
-
 const (
-	trialCheckInterval = time.Second
-	trialRunLimit      = time.Minute
-	// lateFiles is how long a shared file system may take to show new files.
-	lateFiles = 30 * time.Second
-	// maxTrialOutput is how many bytes of the output of a trial job are read.
-	maxTrialOutput = 64 << 10
-	// trialJob is the name of trial jobs in their wrapper. It is not a valid job id, so that no attempt has it.
-	trialJob = "doctor"
+	trialQueryGap = 2 * time.Second
+	trialRunLimit = time.Minute
+	trialMemory   = 256 << 20
+	// trialName begins the names of the folders of trial jobs. It is not a valid job id, so that no attempt has it.
+	trialName = "doctor"
 )
+
+// Trial is a job that checks the site. It is prepared, submitted and followed by the code for real jobs.
+type Trial struct {
+	Command   []string
+	Placement batch.Placement
+	Policy    *policy.Policy    // gives variables and software; its rules are not used. nil: it has none
+	Software  string            // name of the software that the job needs; empty: none
+	Resources siteapi.Resources // what is 0 is as small as the partition allows
+	RunLimit  time.Duration     // 0: a minute
+	MPI       bool              // the site's launcher starts the command once for each task
+}
 
 // BatchCheck examines the batch system of a site for package doctor. It works while the agent runs.
 type BatchCheck struct{ cfg Config }
 
 // NewBatchCheck returns a BatchCheck for the batch system in cfg.
-func NewBatchCheck(cfg Config) *BatchCheck { return &BatchCheck{cfg.withDefaults()} }
+func NewBatchCheck(cfg Config) *BatchCheck {
+	cfg.Logger, cfg.Site, cfg.Batch.QueryGap = nil, cmp.Or(cfg.Site, "here"), trialQueryGap
+	return &BatchCheck{cfg.withDefaults()}
+}
 
 // Check checks that the batch system works, and that jobs cannot read the agent's files.
 func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
-	system, end, err := b.open()
+	var found []batch.Finding
+	err := b.with(ctx, func(a *Agent) error {
+		found = a.batch.Check(ctx)
+		return nil
+	})
 	if err != nil {
 		return []batch.Finding{{
 			Subject: b.cfg.Batch.System, Problem: err.Error(), Fix: "make the folders state and work writable for this account",
 		}}
 	}
-	defer end()
-
-	found := system.Check(ctx)
 	if b.cfg.Batch.System == systemLocal {
 		found = append(found, b.checkSandbox())
 	}
@@ -68,151 +75,136 @@ func (b *BatchCheck) checkSandbox() batch.Finding {
 	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs from the agent's files"}
 }
 
-// open opens the batch system, without the list of jobs of a running agent, which is locked. The caller must call end.
-func (b *BatchCheck) open() (system batch.System, end func(), err error) {
-	if err := b.prepare(); err != nil {
-		return nil, nil, err
-	}
-	state, err := os.MkdirTemp(b.cfg.State, trialJob+"-")
-	if err != nil {
-		return nil, nil, fmt.Errorf("make a folder for the check: %w", err)
-	}
-
+// with calls use with an agent that has only a batch system, and new folders below state and work. The list of jobs of
+// a running agent is locked.
+func (b *BatchCheck) with(ctx context.Context, use func(*Agent) error) error {
 	var opened closers
-	agent := &Agent{cfg: b.cfg, rt: new(attempt.Runtime), logger: slog.New(slog.DiscardHandler)}
-	system, err = batchSystems[b.cfg.Batch.System].open(agent, state, &opened)
-	end = func() { _ = errors.Join(opened.closeAll(), os.RemoveAll(state)) }
-	if err != nil {
-		end()
-		return nil, nil, fmt.Errorf("open the batch system %s: %w", b.cfg.Batch.System, err)
-	}
-	return system, end, nil
-}
-
-// prepare creates the folders, as the first start of the agent does.
-func (b *BatchCheck) prepare() error {
-	return errors.Join(os.MkdirAll(b.cfg.State, 0o700), os.MkdirAll(b.cfg.Work, 0o700))
-}
-
-// RunTrial runs a command as a small job, in a new folder below the work folder, and returns its standard output. It
-// fails with ErrNotShared if only the batch system knows that the job has ended.
-func (b *BatchCheck) RunTrial(ctx context.Context, where batch.Placement, argv []string) (output string, err error) {
-	system, end, err := b.open()
-	if err != nil {
-		return "", err
-	}
-	defer end()
-
-	dir, err := os.MkdirTemp(b.cfg.Work, trialJob+"-")
-	if err != nil {
-		return "", fmt.Errorf("make a folder for the trial job: %w", err)
-	}
-	defer os.RemoveAll(dir)
-	return runTrial(ctx, system, where, dir, argv)
-}
-
-// runTrial runs a command with the files of its job in dir.
-func runTrial(ctx context.Context, system batch.System, where batch.Placement, dir string,
-	argv []string,
-) (string, error) {
-	spec, err := trialSpec(dir, argv)
-	if err != nil {
-		return "", err
-	}
-	spec.Placement = where
-	result := system.Submit(ctx, []batch.Spec{spec})[0]
-	if result.Err != nil {
-		return "", fmt.Errorf("submit a trial job: %w", result.Err)
-	}
-
-	ref := batch.Ref{ID: result.ID, Name: spec.Name, Submitted: time.Now()}
-	exit, err := awaitTrial(ctx, system, spec.Dir, ref)
-	if err != nil {
-		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-		defer cancel()
-		return "", errors.Join(err, system.Cancel(stop, []batch.Ref{ref}))
-	}
-	if problem := exit.Problem(); problem != "" {
-		return "", errors.New(problem)
-	}
-	if exit.Status != 0 {
-		messages, _ := readTrialFile(dir, "meta/stderr")
-		return "", fmt.Errorf("the trial job ended with status %d: %.500s", exit.Status, messages)
-	}
-	return readTrialFile(dir, "meta/stdout")
-}
-
-// readTrialFile reads the beginning of a file of the trial job, which the code of another job may have replaced.
-func readTrialFile(dir, name string) (string, error) {
-	f, _, err := jobfile.Open(dir, filepath.Join(dir, name))
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxTrialOutput))
-	return string(text), err
-}
-
-func trialSpec(dir string, argv []string) (batch.Spec, error) {
-	at := func(name string) string { return filepath.Join(dir, name) }
-	for _, name := range []string{"meta", "work", "tmp"} {
-		if err := os.Mkdir(at(name), 0o700); err != nil {
-			return batch.Spec{}, fmt.Errorf("make the folders of the trial job: %w", err)
+	defer func() { _ = opened.closeAll() }() // what is left in the folders does not change the result
+	var dirs [2]string
+	for i, parent := range []string{b.cfg.State, b.cfg.Work} {
+		err := os.MkdirAll(parent, 0o700)
+		if err == nil {
+			dirs[i], err = os.MkdirTemp(parent, trialName+"-")
 		}
+		if err != nil {
+			return fmt.Errorf("make a folder for the check: %w", err)
+		}
+		opened = append(opened, func() error { return os.RemoveAll(dirs[i]) })
 	}
-	wrapper, err := batch.WriteWrapper(at("meta"), batch.Program{
-		Job: trialJob, Epoch: 1, Args: argv, Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin"}, WorkDir: at("work"),
-		Stdout: at("meta/stdout"), Stderr: at("meta/stderr"),
+
+	a := &Agent{cfg: b.cfg, logger: slog.New(slog.DiscardHandler)}
+	if err := a.openAlone(ctx, dirs[0], dirs[1], &opened); err != nil {
+		return err
+	}
+	return use(a)
+}
+
+// Capacity returns what the batch system has for jobs.
+func (b *BatchCheck) Capacity(ctx context.Context) (c batch.Capacity, err error) {
+	err = b.with(ctx, func(a *Agent) error {
+		err := a.batch.QueryCapacity(ctx)
+		c = a.batch.Capacity()
+		return err
 	})
-	return batch.Spec{
-		Name: "consort-doctor-" + strings.ToLower(ids.NewKey()), Job: trialJob, Epoch: 1,
-		Dir: at("meta"), WorkDir: at("work"), TmpDir: at("tmp"), Wrapper: wrapper,
-		RunLimit: trialRunLimit, WallTime: trialRunLimit,
-	}, err
+	return c, err
 }
 
-// awaitTrial waits for the exit file of the trial job.
-func awaitTrial(ctx context.Context, system batch.System, dir string, ref batch.Ref) (*batch.Exit, error) {
-	var ended time.Time // by the accounting
-	for {
-		if exit, err := batch.ReadExit(dir); err == nil {
-			return exit, nil
-		}
+// Capabilities returns what the site offers to one job with a placement.
+func (b *BatchCheck) Capabilities(ctx context.Context, where batch.Placement) (c siteapi.Capabilities, err error) {
+	err = b.with(ctx, func(a *Agent) error {
+		c, err = a.queryCapabilities(ctx, where)
+		return err
+	})
+	return c, err
+}
 
-		if ended.IsZero() {
-			if hasEnded(ctx, system, ref) {
-				ended = time.Now()
-			}
-		} else if time.Since(ended) > lateFiles {
-			return nil, ErrNotShared
-		}
-
-		if retry.Sleep(ctx, trialCheckInterval) != nil {
-			return nil, errors.New("the trial job did not end in time: " + describeTrial(system, ref))
-		}
+// queryCapabilities asks the batch system. It fails if the site would accept no job with the placement.
+func (a *Agent) queryCapabilities(ctx context.Context, where batch.Placement) (siteapi.Capabilities, error) {
+	if err := a.batch.QueryCapacity(ctx); err != nil {
+		return siteapi.Capabilities{}, err
 	}
+	if problem := a.batch.Problem(where); problem != "" {
+		return siteapi.Capabilities{}, errors.New(problem)
+	}
+	return a.capabilities(where), nil
 }
 
-// hasEnded reports whether the job has left the queue. Some batch systems do not list ended jobs.
-func hasEnded(ctx context.Context, system batch.System, ref batch.Ref) bool {
-	jobs, err := system.Queue(ctx)
-	return err == nil && !slices.ContainsFunc(jobs, func(j batch.Status) bool {
-		return j.ID == ref.ID && j.State != batch.Ended
+// Run runs a trial job, and returns its standard output. See attempt.RunTrial for its errors.
+func (b *BatchCheck) Run(ctx context.Context, t Trial) (output string, err error) {
+	err = b.withTrial(ctx, t, func(rt *attempt.Runtime, lease siteapi.Lease) error {
+		output, err = attempt.RunTrial(ctx, rt, lease)
+		return err
+	})
+	return output, err
+}
+
+// RunTrial runs a command as a trial job.
+func (b *BatchCheck) RunTrial(ctx context.Context, where batch.Placement, argv []string) (string, error) {
+	return b.Run(ctx, Trial{Placement: where, Command: argv})
+}
+
+// offer submits a trial job, and cancels it if the batch system accepts it.
+func (b *BatchCheck) offer(ctx context.Context, t Trial) error {
+	return b.withTrial(ctx, t, func(rt *attempt.Runtime, lease siteapi.Lease) error {
+		return attempt.OfferTrial(ctx, rt, lease)
 	})
 }
 
-// describeTrial returns the state of the trial job in the words of the batch system.
-func describeTrial(system batch.System, ref batch.Ref) string {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	jobs, err := system.Queue(ctx)
-	if err != nil {
-		return err.Error()
-	}
-	for _, j := range jobs {
-		if j.ID == ref.ID {
-			return strings.TrimSpace(fmt.Sprintf("it is %s %s", j.State, j.Reason))
+func (b *BatchCheck) withTrial(ctx context.Context, t Trial, use func(*attempt.Runtime, siteapi.Lease) error) error {
+	return b.with(ctx, func(a *Agent) error {
+		has, err := a.queryCapabilities(ctx, t.Placement)
+		if err != nil {
+			return err
 		}
+		t.Resources.Nodes = max(1, t.Resources.Nodes, has.Limits.MinNodes)
+		bundle, err := t.bundle()
+		if err != nil {
+			return fmt.Errorf("describe the trial job: %w", err)
+		}
+		lease, err := (&TryJob{Bundle: bundle}).lease(a.rt.Cache)
+		if err != nil {
+			return err
+		}
+
+		a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
+			permission, err := permissionOf(cmp.Or(t.Policy, new(policy.Policy)), d)
+			permission.Placement = t.Placement
+			return permission, err
+		}
+		lease.Owner = trialName
+		return use(a.rt, *lease)
+	})
+}
+
+// trialDefinition has the software, nodes, tasks, cores, GPUs, memory, seconds and launcher of a trial job.
+const trialDefinition = `format = 2
+name = "` + trialName + `"
+version = "1"
+title = "Trial job"
+files = ["trial.sh"]
+software = [%s]
+resources = { nodes = %d, tasks = %d, cores = %d, gpus = %d, memory = "%d MiB" }
+duration = { default = "%[7]ds", max = "%[7]ds" }
+output = [{ name = "none", main = true, file = "none" }]
+
+[run]
+command = ["/bin/sh", "trial.sh"]
+%s
+`
+
+// bundle returns the code of the trial job.
+func (t Trial) bundle() (*definition.Bundle, error) {
+	var software, launcher string
+	if t.Software != "" {
+		software = fmt.Sprintf("{ name = %q }", t.Software)
 	}
-	return "the batch system does not list it"
+	if t.MPI {
+		launcher = `launcher = "mpi"`
+	}
+	r := t.Resources
+	text := fmt.Appendf(nil, trialDefinition, software, r.Nodes, r.TotalTasks(), max(1, r.Cores), r.GPUs,
+		max(1, cmp.Or(r.MemoryBytes, trialMemory)>>20), cmp.Or(t.RunLimit, trialRunLimit)/time.Second, launcher)
+	return definition.FromFiles(map[string][]byte{
+		definition.MainFile: text, "trial.sh": []byte("exec " + shellword.Join(t.Command) + "\n"),
+	})
 }

@@ -51,36 +51,51 @@ func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
 	cfg := Config{Site: "local", State: state, Work: job.Dir, Batch: Batch{System: systemLocal, Sandbox: SandboxNone}}
 	a := &Agent{cfg: cfg.withDefaults()}
 	a.logger = a.cfg.Logger
-	a.rt = a.newRuntime()
-	a.rt.Dir, a.rt.SlotFreed = job.Dir, func() {}
+
+	// A small machine can try a code that asks for a large node.
+	resources, _ := job.Bundle.Definition.Resources(job.Values) // job.lease reports wrong ones
+	asked := siteapi.Resources(resources)
+	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = asked.TotalCores(), asked.MemoryBytes
+	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(asked.TotalTasks())}
+	if err := a.openAlone(ctx, state, job.Dir, &opened); err != nil {
+		return nil, err
+	}
 	a.rt.Allow = func(d *definition.Definition, _ *siteapi.Lease) (attempt.Permission, error) {
 		return permissionOf(job.Policy, d)
 	}
-	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
-		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,
-	})
-	if err != nil {
-		return nil, err
-	}
+
 	lease, err := job.lease(a.rt.Cache)
 	if err != nil {
 		return nil, err
 	}
+	return attempt.Try(ctx, a.rt, *lease, job.Log)
+}
 
-	// A small machine can try a code that asks for a large node.
-	a.cfg.Batch.Cores, a.cfg.Batch.MemoryBytes = lease.Resources.TotalCores(), lease.Resources.MemoryBytes
-	a.cfg.Batch.MPI = []string{"mpirun", "-n", strconv.Itoa(lease.Resources.TotalTasks())}
-	if err := a.openBatch(filepath.Join(state, "batch"), &opened); err != nil {
-		return nil, err
+// openAlone opens what an attempt needs that has no coordinators and no journal: a cache and the batch system. The
+// tracker runs until it is closed, because it must still end the code after ctx.
+func (a *Agent) openAlone(ctx context.Context, state, work string, opened *closers) (err error) {
+	a.rt = a.newRuntime()
+	a.rt.Dir, a.rt.SlotFreed = work, func() {}
+	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
+		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,
+	})
+	if err != nil {
+		return err
+	}
+	if err := a.openBatch(filepath.Join(state, "batch"), opened); err != nil {
+		return err
 	}
 	a.rt.Batch = a.batch
 
 	var tracker sync.WaitGroup
-	defer tracker.Wait()
-	tracking, stop := context.WithCancel(context.WithoutCancel(ctx)) // after ctx, it must still end the code
-	defer stop()
+	tracking, stop := context.WithCancel(context.WithoutCancel(ctx))
 	tracker.Go(func() { a.batch.Run(tracking) })
-	return attempt.Try(ctx, a.rt, *lease, job.Log)
+	*opened = append(*opened, func() error {
+		stop()
+		tracker.Wait()
+		return nil
+	})
+	return nil
 }
 
 // lease checks the job as the coordinators do, and puts its files into the cache.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -62,23 +63,31 @@ func (a *Attempt) checkDefinitionLimits(d *definition.Definition) error {
 // MissingCapability returns what a job needs and a part of the batch system does not have, for people. It is empty if
 // the job can run there.
 func MissingCapability(d *definition.Definition, lease *siteapi.Lease, has siteapi.Capabilities) string {
-	r := lease.Resources
+	short := has.Shortage(lease.Resources.Demand())
 	switch {
-	case r.TotalGPUs() > has.GPUs:
-		return fmt.Sprintf("it needs %d GPUs, and the site has %d", r.TotalGPUs(), has.GPUs)
-	case r.Nodes > max(1, has.Nodes):
-		return fmt.Sprintf("it needs %d nodes, and the site has %d", r.Nodes, max(1, has.Nodes))
-	case has.NodeCores > 0 && r.NodeCores() > has.NodeCores:
-		return fmt.Sprintf("it needs %d cores on one node, and the site has %d", r.NodeCores(), has.NodeCores)
-	case has.NodeGPUs > 0 && r.NodeGPUs() > has.NodeGPUs:
-		return fmt.Sprintf("it needs %d GPUs on one node, and the site has %d", r.NodeGPUs(), has.NodeGPUs)
-	case has.NodeMemoryBytes > 0 && r.MemoryBytes > has.NodeMemoryBytes:
-		return fmt.Sprintf("it needs %d MiB of memory on one node, and the site has %d",
-			r.MemoryBytes>>20, has.NodeMemoryBytes>>20)
+	case short.Of != "":
+		return describeShortage(short)
 	case has.MaxSeconds > 0 && (lease.RunLimitSeconds == 0 || lease.RunLimitSeconds > has.MaxSeconds):
 		return fmt.Sprintf("its run limit is longer than the %d s that jobs may run there", has.MaxSeconds)
 	case d.Run.Launcher != "" && !slices.Contains(has.Features, siteapi.FeatureMPI):
 		return "it needs MPI, which the site does not start"
 	}
 	return ""
+}
+
+func describeShortage(s siteapi.Shortage) string {
+	if s.Need < s.Limit {
+		return fmt.Sprintf("a job must have %d nodes there, and it has %d", s.Limit, s.Need)
+	}
+	unit := string(s.Of)
+	switch s.Of {
+	case siteapi.GPUs:
+		unit = "GPUs"
+	case siteapi.Memory:
+		unit, s.Need, s.Limit = "MiB of memory", s.Need>>20, s.Limit>>20
+	}
+	if s.OnNode {
+		unit += " on one node"
+	}
+	return fmt.Sprintf("it needs %d %s, and the site has %d", s.Need, strings.TrimSpace(unit+" "+s.Among), s.Limit)
 }

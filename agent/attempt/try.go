@@ -38,9 +38,7 @@ type TriedOutput struct {
 //
 // The result is nil if the code did not start. The error is a Failure if a job would have failed.
 func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (*Tried, error) {
-	a := &Attempt{
-		rt: rt, lease: lease, dir: folder(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
-	}
+	a := withoutJournal(rt, lease)
 	defer a.deleteSecrets()
 	prepared, err := a.prepare(printWaits(ctx, log))
 	if err != nil {
@@ -60,6 +58,13 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (
 		return tried, err
 	}
 	return tried, a.checkTried(ctx, end, bundle.Definition, tried)
+}
+
+// withoutJournal returns an attempt that has the work folder of rt for itself.
+func withoutJournal(rt *Runtime, lease siteapi.Lease) *Attempt {
+	return &Attempt{
+		rt: rt, lease: lease, dir: folder(filepath.Join(rt.Dir, "job")), logger: rt.Logger, wake: make(chan struct{}, 1),
+	}
 }
 
 // checkTried adds the outputs that exist, and decides as checkResult does.

@@ -74,6 +74,9 @@ func (p Placement) key() string {
 	return strings.Join(append([]string{p.Partition, p.Account, p.QOS}, p.Options...), "\x00")
 }
 
+// Key identifies a placement.
+func (p Placement) Key() string { return p.key() }
+
 var namePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,127}$`)
 
 // ValidName reports whether s can be the name of a batch job: a letter, then at most 127 letters, digits, dots,

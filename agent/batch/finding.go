@@ -16,3 +16,19 @@ type Adviser interface {
 	// there. It is empty if no setting is known to help. refusal is the error of the submit. Advise starts no job.
 	Advise(ctx context.Context, spec Spec, refusal error) string
 }
+
+// Check looks for problems of the batch system that an administrator can correct.
+func (t *Tracker) Check(ctx context.Context) []Finding { return t.system.Check(ctx) }
+
+// Advise returns the advice of an Adviser about a refused job. Without one, it is empty.
+func (t *Tracker) Advise(ctx context.Context, spec Spec, refusal error) string {
+	adviser, ok := t.system.(Adviser)
+	if !ok {
+		return ""
+	}
+	spec.WallTime = t.Capacity().wallTime(spec)
+	return adviser.Advise(ctx, spec, refusal)
+}
+
+// QueryCapacity asks the batch system now what it has, for Capacity and Problem.
+func (t *Tracker) QueryCapacity(ctx context.Context) error { return t.queryCapacity(ctx) }

@@ -1,10 +1,13 @@
 // Package doctor checks everything that an agent needs at its site: the network, the batch system, the disk, and who
-// can read its files. For each problem it has advice. It works while the agent runs, and changes nothing.
+// can read its files. For each problem it has advice. It works while the agent runs, and changes no setting.
 //
 //   - network.go: the coordinators
-//   - site.go: files, disk and batch system
+//   - site.go: files and disk
+//   - trials.go: the batch system, by trial jobs
+//   - protection.go: what a job sees, and what it can do with the agent's files
 //   - data.go: data folders
 //   - software.go: modules, conda environments and containers
+//   - report.go: what somebody needs to help
 package doctor
 
 import (
@@ -17,6 +20,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // Result is the result of one check.
@@ -36,8 +40,11 @@ func problem(check, what, fix string) Result { return Result{Check: check, Probl
 type Batch interface {
 	// Check checks the programs of the batch system.
 	Check(ctx context.Context) []batch.Finding
-	// RunTrial runs a command as a small job, with a working directory in the work folder, and returns its standard
-	// output. It fails with agent.ErrNotShared if the files of the job do not appear on this machine.
+	// Capabilities returns what the site offers to one job with a placement.
+	Capabilities(ctx context.Context, where batch.Placement) (siteapi.Capabilities, error)
+	// Run runs a trial job, and returns its standard output. See attempt.RunTrial for its errors.
+	Run(ctx context.Context, t agent.Trial) (output string, err error)
+	// RunTrial runs a command as a trial job.
 	RunTrial(ctx context.Context, where batch.Placement, argv []string) (output string, err error)
 }
 

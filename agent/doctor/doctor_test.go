@@ -14,22 +14,37 @@ import (
 
 	"consort/agent"
 	"consort/agent/agenttest"
+	"consort/agent/attempt"
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // queue is a batch system with a given answer to the trial job. The tests of cmd/consort-agent use the real one.
 type queue struct {
 	output string
 	err    error
+	has    siteapi.Capabilities
+	answer func(agent.Trial) (string, error) // replaces output and err
 }
 
 func (q queue) Check(context.Context) []batch.Finding { return []batch.Finding{{Subject: "sbatch"}} }
 
-func (q queue) RunTrial(_ context.Context, where batch.Placement, _ []string) (string, error) {
-	if where.Account == "nope" {
+func (q queue) Capabilities(context.Context, batch.Placement) (siteapi.Capabilities, error) {
+	return q.has, nil
+}
+
+func (q queue) Run(_ context.Context, job agent.Trial) (string, error) {
+	if job.Placement.Account == "nope" {
 		return "", batch.ErrRejected
 	}
+	if q.answer != nil {
+		return q.answer(job)
+	}
 	return q.output, q.err
+}
+
+func (q queue) RunTrial(ctx context.Context, where batch.Placement, argv []string) (string, error) {
+	return q.Run(ctx, agent.Trial{Placement: where, Command: argv})
 }
 
 // TestTrialOfEachPlacement: a wrong rule is named, and does not prevent the other checks.
@@ -104,7 +119,7 @@ func TestProblems(t *testing.T) {
 		{"wrong cluster", "site key", "^cluster = .*$", "cluster = 'other'", queue{}, "not valid", "ask the operator"},
 		{"state is a file", "disk of state", "^state = .*$", "state = '" + file + "'", queue{}, "not a directory",
 			"set state"},
-		{"not shared", "work folder", none, "", queue{err: agent.ErrNotShared}, "compute nodes", "set work"},
+		{"not shared", "work folder", none, "", queue{err: attempt.ErrNotShared}, "compute nodes", "set work"},
 		{"no trial", "trial job", none, "", queue{err: errors.New("invalid partition")}, "invalid partition", "by hand"},
 		{"key is exposed", "protection", none, "", queue{output: "node n\nreads /k\nwrites /p\n"},
 			"a job can read /k and write /p", "What a code can do"},

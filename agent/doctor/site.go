@@ -1,19 +1,15 @@
 package doctor
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"consort/agent"
-	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/config"
 )
@@ -124,124 +120,4 @@ func reserve(dir string, size int64) error {
 		_, err = f.Write(make([]byte, 1<<20))
 	}
 	return errors.Join(err, f.Sync())
-}
-
-func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
-	system := cfg.Batch(site)
-	var all []Result
-	for _, f := range system.Check(ctx) {
-		all = append(all, Result{Check: f.Subject, OK: f.Problem == "", Detail: f.Detail, Problem: f.Problem, Fix: f.Fix})
-	}
-
-	hasRun := false
-	for _, p := range placements(site) {
-		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
-		output, err := system.RunTrial(trial, p.Placement, trialCommand(site))
-		cancel()
-		switch {
-		case errors.Is(err, agent.ErrNotShared):
-			return append(all, ok("trial job", "it ran"), problem("work folder", err.Error(),
-				"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
-		case err != nil:
-			all = append(all, p.problem(err))
-		case hasRun:
-			all = append(all, ok("trial job", fmt.Sprintf("it also ran as a job of rule %d", p.rule)))
-		default:
-			all, hasRun = slices.Concat(all, readTrial(site, output), checkSoftware(ctx, cfg, site, p.Placement)), true
-		}
-	}
-	return all
-}
-
-// placement is where the jobs of some rules run.
-type placement struct {
-	batch.Placement
-	rule int // the first of them, from 1; 0: there is no rule
-}
-
-// placements returns the different placements of the policy. Without rules, it returns the batch system's default.
-func placements(site agent.Config) (all []placement) {
-	p, err := policy.Load(site.Policy)
-	if err != nil || len(p.Allow) == 0 { // checkPolicy reports it
-		return []placement{{}}
-	}
-	for i := range p.Allow {
-		next := agent.PlacementOf(&p.Allow[i])
-		if !slices.ContainsFunc(all, func(p placement) bool { return reflect.DeepEqual(p.Placement, next) }) {
-			all = append(all, placement{next, i + 1})
-		}
-	}
-	return all
-}
-
-func (p placement) problem(err error) Result {
-	fix := "run a small job by hand as this account. If the queue is long, repeat this check with a larger --wait"
-	if p.rule > 0 {
-		fix = fmt.Sprintf("check partition, account, qos and options in rule %d of the policy, or %s", p.rule, fix)
-	}
-	return problem("trial job", err.Error(), fix)
-}
-
-// trialScript prints what a job sees, one word and a value in each line. Its arguments are the key, the home folder of
-// the account, and the files that the job must not change.
-const trialScript = `echo "node $(uname -n)"
-[ -r "$1" ] && echo "reads $1"
-[ -w "$2" ] && echo "home $2"
-shift 2
-for f; do [ -w "$f" ] || [ -w "$(dirname "$f")" ] && echo "writes $f"; done
-exit 0
-`
-
-func trialCommand(site agent.Config) []string {
-	home, _ := os.UserHomeDir()   // without one, there are no files that run at the next login
-	program, _ := os.Executable() // Linux always knows it
-	return slices.Concat([]string{"/bin/sh", "-c", dataScript + trialScript, "sh"}, dataArguments(site),
-		[]string{site.KeyFile, home, site.Policy, site.File, program})
-}
-
-// readTrial interprets the output of trialScript.
-func readTrial(site agent.Config, output string) []Result {
-	seen := map[string][]string{}
-	for line := range strings.Lines(output) {
-		if word, value, _ := strings.Cut(strings.TrimSpace(line), " "); value != "" {
-			seen[word] = append(seen[word], value)
-		}
-	}
-
-	all := []Result{
-		ok("trial job", "it ran on "+strings.Join(seen["node"], "")),
-		ok("work folder", "the compute node uses the same one"),
-	}
-	// With local, jobs run on this machine, and the sandbox shows a data folder to those that need it.
-	if lacks := seen["lacks"]; len(lacks) > 0 && site.Batch.System != "local" {
-		all = append(all, problem("data on nodes", "the compute node does not have "+strings.Join(lacks, ", "),
-			"mount it at the same path on all compute nodes, or remove it from [[data]] in the policy"))
-	}
-	if site.File == "" {
-		return all // there is nothing to protect yet
-	}
-	return append(all, checkProtection(seen["reads"], seen["writes"], seen["home"]))
-}
-
-// checkProtection judges what a job can do with the agent's files.
-func checkProtection(reads, writes, home []string) Result {
-	const check = "protection"
-	var access []string
-	if len(reads) > 0 {
-		access = append(access, "read "+strings.Join(reads, ", "))
-	}
-	if len(writes) > 0 {
-		access = append(access, "write "+strings.Join(writes, ", "))
-	}
-	if len(access) > 0 {
-		return problem(check, "a job can "+strings.Join(access, " and "),
-			`see "Protect the key and the policy" in docs/site-security.md; with the batch system local, `+
-				`see "What a code can do" in docs/agent.md`)
-	}
-
-	detail := "a job can neither read the site's key nor change the policy"
-	if len(home) > 0 {
-		detail += "; but it can change files in " + home[0] + " that run at your next login"
-	}
-	return ok(check, detail)
 }

@@ -85,6 +85,8 @@ type Request struct {
 	URLs        []string      // of inputs that are given by URL
 	// Fits reports whether the part of the batch system that a rule selects can run the job. nil: all can.
 	Fits func(*Rule) bool
+	// Paused reports whether a rule gets no jobs at the moment. nil: none is paused.
+	Paused func(*Rule) bool
 }
 
 // Refusal is why a request is refused. It wraps ErrRefused.
@@ -178,8 +180,8 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 }
 
 // Match returns the number, from 1, of the first rule that allows the request, or a *Refusal by the rule of which
-// most clauses allow it. A rule that selects a fitting part of the batch system is preferred. The caller enforces the
-// rule's limits.
+// most clauses allow it. A rule that selects a fitting part of the batch system is preferred, and among these a rule
+// that is not paused. The caller enforces the rule's limits.
 func (p *Policy) Match(r Request) (int, error) {
 	for _, text := range r.URLs {
 		if _, _, found := FindData(p.Data, text); found {
@@ -191,18 +193,22 @@ func (p *Policy) Match(r Request) (int, error) {
 	}
 
 	var nearest *Refusal
-	most, unfit := -1, 0
+	most, paused, unfit := -1, 0, 0
 	for i := range p.Allow {
 		rule := &p.Allow[i]
 		if rule.Definition != r.Definition {
 			continue
 		}
 		allowed, clause, why := rule.firstRefusal(r)
-		if clause == "" && (r.Fits == nil || r.Fits(rule)) {
-			return i + 1, nil
-		}
 		if clause == "" {
-			unfit = cmp.Or(unfit, i+1)
+			switch {
+			case r.Fits != nil && !r.Fits(rule):
+				unfit = cmp.Or(unfit, i+1)
+			case r.Paused != nil && r.Paused(rule):
+				paused = cmp.Or(paused, i+1)
+			default:
+				return i + 1, nil
+			}
 			continue
 		}
 		if allowed > most {
@@ -210,8 +216,8 @@ func (p *Policy) Match(r Request) (int, error) {
 		}
 	}
 
-	if unfit > 0 {
-		return unfit, nil
+	if number := cmp.Or(paused, unfit); number > 0 {
+		return number, nil
 	}
 	if nearest == nil {
 		return 0, &Refusal{Clause: "definition", Why: fmt.Sprintf("no rule is for the definition %q", r.Definition)}

@@ -47,6 +47,7 @@ type Status struct {
 	Jobs        []Job     `json:"jobs"`              // all that are not completely finished
 
 	BlockedRules []BlockedRule `json:"blockedRules,omitempty"`
+	Unprotected  string        `json:"unprotected,omitempty"` // what jobs can do with the key and the policy
 }
 
 // BlockedRule is a rule of the policy for which the site accepts no jobs at the moment.

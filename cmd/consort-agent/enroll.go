@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +29,10 @@ The command writes three files:
   policy.toml  what may run here; it allows nothing until you change it
                (an existing file is kept)
 
-Compare the printed fingerprint with the one that the coordinators show.`,
+Compare the printed fingerprint with the one that the coordinators show.
+
+Jobs run under this account. If the compute nodes seem to mount the folder with
+these files, the command proposes a safer one; see "consort-agent move".`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := readToken(&cfg.Token, tokenFile); err != nil {
@@ -46,7 +50,7 @@ Compare the printed fingerprint with the one that the coordinators show.`,
 				done.System += ": no batch system is in PATH, so jobs will run on this machine"
 			}
 			printEnrolled(cmd, done)
-			return nil
+			return proposeLayout(cmd, done.ConfigFile)
 		},
 	}
 	f := cmd.Flags()
@@ -83,6 +87,9 @@ func printEnrolled(cmd *cobra.Command, done *agent.Enrolled) {
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "site         %s\ncluster      %s\nfingerprint  %s\nbatch        %s\n",
 		done.Site, done.Cluster, done.Fingerprint, done.System)
+	if done.Work != "" {
+		fmt.Fprintf(out, "work         %s\n", done.Work)
+	}
 	for _, k := range done.HostKeys {
 		fmt.Fprintf(out, "pinned       %s\n", k)
 	}
@@ -92,4 +99,23 @@ Next, with --config %s if it is not in the current folder:
   consort-agent allow NAME    allow a code; the policy allows nothing yet
   consort-agent run           start the agent
 `, done.ConfigFile)
+}
+
+// proposeLayout prints how to keep the key and the policy from jobs, if these can probably reach them.
+func proposeLayout(cmd *cobra.Command, configFile string) error {
+	site, err := agent.LoadConfig(configFile)
+	if err != nil || site.Batch.System == "local" {
+		return err
+	}
+
+	out := cmd.OutOrStdout()
+	home, _ := os.UserHomeDir() // without one, there is nothing to propose
+	if agent.NetworkFileSystem(site.Work) == "" && agent.NetworkFileSystem(home) != "" {
+		fmt.Fprintf(out, "\nThe work folder is on a disk of this machine. If the compute nodes do not mount it, set work "+
+			"in agent.toml\nto a folder that they mount, such as %s.\n", filepath.Join(home, "consort-jobs"))
+	} else if e := site.ClusterExposure().String(); e != "" {
+		fmt.Fprintf(out, "\nThis site is not protected: in this folder, jobs can probably %s.\n→ %s\n",
+			e, site.ProtectionAdvice())
+	}
+	return nil
 }

@@ -81,7 +81,7 @@ The next start collects their results.`,
 	}
 	cmd.SetVersionTemplate("consort-agent {{.Version}}\n")
 	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), runCommand(), statusCommand(), drainCommand(),
-		resumeCommand(), versionCommand())
+		resumeCommand(), moveCommand(), versionCommand())
 	return cmd
 }
 

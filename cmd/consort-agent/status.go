@@ -73,6 +73,9 @@ func printStatus(out io.Writer, s *status.Status) error {
 	for _, r := range s.BlockedRules {
 		fmt.Fprintf(out, "rule %-8d no jobs, %s\n", r.Rule, safeLine(r.Problem))
 	}
+	if s.Unprotected != "" {
+		fmt.Fprintf(out, "protection    none: jobs can %s; run consort-agent doctor\n", safeLine(s.Unprotected))
+	}
 	if len(s.Jobs) == 0 {
 		_, err := fmt.Fprintln(out, "jobs          none")
 		return err

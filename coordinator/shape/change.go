@@ -67,7 +67,7 @@ func ChangeFor(r *Reason, asked siteapi.Resources, limits *definition.Limits) (C
 	default:
 		return c, false
 	}
-	return c, c.Value >= c.least(limits)
+	return c, c.Value >= c.least(limits) && !r.isMinimum()
 }
 
 // least returns the smallest value that the users of a definition can choose.

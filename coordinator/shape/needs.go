@@ -35,11 +35,7 @@ type Code struct{ Definition, Version, Digest string }
 
 // resources are what a job uses at a site.
 type resources struct {
-	total        siteapi.Capacity // of all nodes together
-	nodes        int
-	nodeCores    int   // on each node
-	nodeGPUs     int   // on each node
-	nodeMemory   int64 // bytes on each node
+	siteapi.Demand
 	scratchBytes int64
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
 	software     string // names of all software of the code, if there are several; see joinLines
@@ -70,8 +66,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
 		resources: unique.Make(resources{
-			total: r.Total(), nodes: max(1, r.Nodes), nodeCores: r.NodeCores(), nodeGPUs: r.NodeGPUs(),
-			nodeMemory: r.MemoryBytes, scratchBytes: r.ScratchBytes, features: joinLines(spec.Resources.GetFeatures()),
+			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(spec.Resources.GetFeatures()),
 		}),
 	}
 }
@@ -99,7 +94,7 @@ func (n *Needs) Code() Code { return n.code.Value() }
 func (n *Needs) Owner() string { return n.owner.Value() }
 
 // Capacity returns the room that the job needs, on all nodes together.
-func (n *Needs) Capacity() siteapi.Capacity { return n.resources.Value().total }
+func (n *Needs) Capacity() siteapi.Capacity { return n.resources.Value().Total }
 
 // FailedAt reports whether the job failed at a site by the site's fault. Such a site gets the job again only if no
 // other one accepts it.

@@ -27,11 +27,11 @@ const (
 	RuleNotWanted Rule = "not-wanted" // the user wants other sites
 	RuleAvoided   Rule = "avoided"    // the user avoids the site
 	RulePolicy    Rule = "policy"     // no rule of the policy is for the code and the owner
-	RuleCores     Rule = "cores"
-	RuleMemory    Rule = "memory"
+	RuleCores     Rule = Rule(siteapi.Cores)
+	RuleMemory    Rule = Rule(siteapi.Memory)
 	RuleWallTime  Rule = "wall-time"
-	RuleGPUs      Rule = "gpus"
-	RuleNodes     Rule = "nodes"
+	RuleGPUs      Rule = Rule(siteapi.GPUs)
+	RuleNodes     Rule = Rule(siteapi.Nodes)
 	RuleScratch   Rule = "scratch"
 	RuleFeature   Rule = "feature" // such as MPI
 	RuleSoftware  Rule = "software"
@@ -46,7 +46,7 @@ type Reason struct {
 	need, limit int64  // bytes, seconds or a number of things; a needed wall time of 0 has no limit
 	onNode      bool   // they are those of one node
 	definition  string // for which the limit is; empty: for all
-	what        string // the URL, the feature, the software, the site's message, or the sites that the user wants
+	what        string // the URL, the feature, the software, the site's message, the wanted sites, or a kind of node
 	installed   string // version of the software
 	code        unique.Handle[Code]
 }
@@ -147,15 +147,24 @@ func (r *Reason) limitText(need, limit string) string {
 		}
 	}
 
+	if r.isMinimum() {
+		return text + " below its minimum of " + limit
+	}
 	text += " over its limit of " + limit
 	if r.onNode {
 		text += " on one node"
+	}
+	if r.what != "" {
+		text += " " + r.what
 	}
 	if r.definition != "" {
 		text += " for " + r.definition
 	}
 	return text
 }
+
+// isMinimum reports whether the job asks for fewer nodes than the partition gives to a job.
+func (r *Reason) isMinimum() bool { return r.Rule == RuleNodes && r.need < r.limit }
 
 func countText(n int64, unit string) string {
 	if n == 1 {

@@ -36,7 +36,7 @@ type Site struct {
 func (s *Shape) Code() Code { return s.code.Value() }
 
 // Capacity returns the room that one job needs, on all nodes together.
-func (s *Shape) Capacity() siteapi.Capacity { return s.resources.Value().total }
+func (s *Shape) Capacity() siteapi.Capacity { return s.resources.Value().Total }
 
 // Accepts reports whether a site can run jobs of this shape when it is idle.
 func (s *Shape) Accepts(site *Site) bool {
@@ -192,11 +192,11 @@ func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
 // checkRule returns which limit of a rule the job exceeds.
 func (s *Shape) checkRule(needs *resources, a *siteapi.AcceptRule) Reason {
 	switch {
-	case a.MaxCores > 0 && needs.total.Cores > a.MaxCores:
-		return Reason{Rule: RuleCores, need: int64(needs.total.Cores), limit: int64(a.MaxCores), definition: a.Definition}
-	case a.MaxMemoryBytes > 0 && needs.total.MemoryBytes > a.MaxMemoryBytes:
+	case a.MaxCores > 0 && needs.Total.Cores > a.MaxCores:
+		return Reason{Rule: RuleCores, need: int64(needs.Total.Cores), limit: int64(a.MaxCores), definition: a.Definition}
+	case a.MaxMemoryBytes > 0 && needs.Total.MemoryBytes > a.MaxMemoryBytes:
 		return Reason{
-			Rule: RuleMemory, need: needs.total.MemoryBytes, limit: a.MaxMemoryBytes, definition: a.Definition,
+			Rule: RuleMemory, need: needs.Total.MemoryBytes, limit: a.MaxMemoryBytes, definition: a.Definition,
 		}
 	case s.isTooLong(a.MaxSeconds):
 		return Reason{Rule: RuleWallTime, need: s.runLimit, limit: a.MaxSeconds, definition: a.Definition}
@@ -206,20 +206,12 @@ func (s *Shape) checkRule(needs *resources, a *siteapi.AcceptRule) Reason {
 
 // checkResources returns of what the site has less than the job needs. A job never runs with less than it asked for.
 func (s *Shape) checkResources(needs *resources, has *siteapi.Capabilities) Reason {
-	nodes := max(1, has.Nodes)
+	short := has.Shortage(needs.Demand)
 	switch {
 	case s.isTooLong(has.MaxSeconds):
 		return Reason{Rule: RuleWallTime, need: s.runLimit, limit: has.MaxSeconds}
-	case needs.total.GPUs > has.GPUs:
-		return Reason{Rule: RuleGPUs, need: int64(needs.total.GPUs), limit: int64(has.GPUs)}
-	case needs.nodes > nodes:
-		return Reason{Rule: RuleNodes, need: int64(needs.nodes), limit: int64(nodes)}
-	case has.NodeCores > 0 && needs.nodeCores > has.NodeCores:
-		return Reason{Rule: RuleCores, need: int64(needs.nodeCores), limit: int64(has.NodeCores), onNode: true}
-	case has.NodeGPUs > 0 && needs.nodeGPUs > has.NodeGPUs:
-		return Reason{Rule: RuleGPUs, need: int64(needs.nodeGPUs), limit: int64(has.NodeGPUs), onNode: true}
-	case has.NodeMemoryBytes > 0 && needs.nodeMemory > has.NodeMemoryBytes:
-		return Reason{Rule: RuleMemory, need: needs.nodeMemory, limit: has.NodeMemoryBytes, onNode: true}
+	case short.Of != "":
+		return Reason{Rule: Rule(short.Of), need: short.Need, limit: short.Limit, onNode: short.OnNode, what: short.Among}
 	case needs.scratchBytes > has.ScratchBytes:
 		return Reason{Rule: RuleScratch, need: needs.scratchBytes, limit: has.ScratchBytes}
 	}
@@ -253,7 +245,7 @@ func (s *Shape) isTooLong(limit int64) bool {
 
 // checkTotal returns what the site offers too little of, even without other jobs.
 func (r *resources) checkTotal(total siteapi.Capacity) Reason {
-	need := r.total
+	need := r.Total
 	switch {
 	case need.Fits(total, total):
 		return Reason{}

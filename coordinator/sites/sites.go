@@ -257,6 +257,11 @@ func (s *Service) CountsJobs(p auth.Principal) bool {
 	return s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil
 }
 
+// Manages reports whether p is an operator, or an administrator of the site.
+func (s *Service) Manages(p auth.Principal, site string) bool {
+	return s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(site)) == nil
+}
+
 // List returns every site, by name.
 func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, error) {
 	if err := s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster); err != nil {

@@ -53,6 +53,8 @@ type PollRequest struct {
 	Drain        bool         `json:"drain,omitempty"`   // the site wants no new leases
 	Problem      string       `json:"problem,omitempty"` // with Drain: the reason, for people
 
+	// Unprotected is what a job can do with the site's key and policy, for operators. Empty: nothing, or not known.
+	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.
 	Software map[string]string `json:"software,omitempty"`
 	// Images says where the software of the site's policy is. A site without containers leaves it out.
@@ -74,6 +76,9 @@ type Capabilities struct {
 	NodeCores       int   `json:"nodeCores,omitempty"`
 	NodeGPUs        int   `json:"nodeGpus,omitempty"`
 	NodeMemoryBytes int64 `json:"nodeMemoryBytes,omitempty"`
+
+	Kinds  []NodeKind `json:"kinds,omitempty"` // at most MaxKinds; empty: all nodes are like the largest
+	Limits JobLimits  `json:"limits,omitzero"`
 }
 
 // Features that some jobs need and not every site has.

@@ -218,6 +218,11 @@ type Site struct {
 	LastSeen time.Time `json:"lastSeen,omitzero"`
 	Added    time.Time `json:"added"`
 	Closed   string    `json:"closed,omitempty"` // the site is drained: a text for users that says so
+
+	// Paused has the reasons why some rules of the site's policy get no jobs at the moment.
+	Paused []string `json:"paused,omitempty"`
+	// Unprotected is what jobs can do with the site's key and policy; only for operators and the site's administrators.
+	Unprotected string `json:"unprotected,omitempty"`
 }
 
 // SiteList is the response to GET /api/v1/sites.

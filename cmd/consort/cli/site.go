@@ -22,7 +22,8 @@ a site.`,
 func (a *App) siteListCommand() *cobra.Command {
 	cmd := command("ls", "List the sites",
 		`List the sites with their state: invited, enrolled, online, offline or revoked. If a site is online but accepts no
-jobs, or is drained, the reason is printed below the list.`,
+jobs, is drained, or has a rule that gets no jobs, the reason is printed below the list. Operators also read there
+whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
 			c, err := a.client()
@@ -61,20 +62,31 @@ jobs, or is drained, the reason is printed below the list.`,
 
 func (a *App) printSiteProblems(sites []userapi.Site) error {
 	for _, s := range sites {
-		text := ""
-		switch {
-		case s.Problem != "":
-			text = " accepts no jobs: " + s.Problem
-		case s.Closed != "":
-			text = ": " + s.Closed
-		default:
-			continue
-		}
-		if _, err := fmt.Fprintf(a.Out, "\n%s%s\n", safeLine(s.Name), safeLine(text)); err != nil {
-			return err
+		for _, text := range siteProblems(s) {
+			if _, err := fmt.Fprintf(a.Out, "\n%s%s\n", safeLine(s.Name), safeLine(text)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// siteProblems returns texts that follow the name of a site.
+func siteProblems(s userapi.Site) (all []string) {
+	switch {
+	case s.Problem != "":
+		all = append(all, " accepts no jobs: "+s.Problem)
+	case s.Closed != "":
+		all = append(all, ": "+s.Closed)
+	}
+	for _, text := range s.Paused {
+		all = append(all, " has a rule that gets no jobs: "+text)
+	}
+	if s.Unprotected != "" {
+		all = append(all, " is not protected: jobs there can "+s.Unprotected+
+			`; its administrator can correct that with "consort-agent doctor"`)
+	}
+	return all
 }
 
 func (a *App) siteAddCommand() *cobra.Command {

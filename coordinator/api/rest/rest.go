@@ -227,6 +227,9 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 		if h.Sites.CountsJobs(request.Principal(c)) {
 			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
 		}
+		if site.RevokedUs == 0 && h.Sites.Manages(request.Principal(c), site.Name) { // others could misuse it
+			view.Unprotected = clipMessage(h.Sites.Status(site.Name).Unprotected)
+		}
 		list.Sites = append(list.Sites, view)
 	}
 	return c.JSON(list)
@@ -234,6 +237,10 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 
 // maxProblem is the maximum length in bytes of a site's message.
 const maxProblem = 1000
+
+func clipMessage(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")
+}
 
 func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	now := h.Sites.Status(r.Name)
@@ -245,7 +252,10 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 	case r.RevokedUs > 0:
 		site.State = "revoked"
 	case now.Online:
-		site.State, site.Problem = "online", strings.ToValidUTF8(now.Problem[:min(len(now.Problem), maxProblem)], "")
+		site.State, site.Problem = "online", clipMessage(now.Problem)
+		for _, text := range now.Paused {
+			site.Paused = append(site.Paused, clipMessage(text))
+		}
 	case r.EnrolledUs == 0:
 		site.State = "invited"
 	default:

@@ -1,0 +1,188 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	"consort/agent"
+	"consort/agent/attempt"
+	"consort/agent/batch"
+	"consort/agent/policy"
+	"consort/shared/siteapi"
+)
+
+func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
+	system := cfg.Batch(site)
+	var all []Result
+	for _, f := range system.Check(ctx) {
+		all = append(all, Result{Check: f.Subject, OK: f.Problem == "", Detail: f.Detail, Problem: f.Problem, Fix: f.Fix})
+	}
+
+	hasRun := false
+	for _, t := range trialsOf(cfg, site) {
+		has, err := system.Capabilities(ctx, t.where)
+		if err != nil {
+			all = append(all, t.problem("trial job", err))
+			continue
+		}
+
+		output, err := t.runPlain(ctx, has, trialCommand(site))
+		switch {
+		case errors.Is(err, attempt.ErrNotShared):
+			return append(all, ok("trial job", "it was accepted"), problem("work folder", err.Error(),
+				"set work in agent.toml (at the enrolment: --work) to a folder that this machine and all compute nodes share"))
+		case err != nil:
+			all = append(all, t.problem("trial job", err))
+			continue
+		case hasRun:
+			all = append(all, ok("trial job", "it also ran"+t.forRule()))
+		default:
+			all, hasRun = slices.Concat(all, readTrial(site, output), checkSoftware(ctx, cfg, site, t.where)), true
+		}
+		all = append(all, t.runLarger(ctx, has)...)
+	}
+	return all
+}
+
+// trials runs trial jobs where the jobs of some rules run.
+type trials struct {
+	cfg    Config
+	system Batch
+	policy *policy.Policy // nil: it cannot be read
+	where  batch.Placement
+	rule   int // the first of the rules, from 1; 0: there is no rule
+	gpus   int // that each job must ask for
+}
+
+// trialsOf returns one for each different placement of the policy. Without rules, that is the batch system's default.
+func trialsOf(cfg Config, site agent.Config) (all []*trials) {
+	p, err := policy.Load(site.Policy)
+	if err != nil || len(p.Allow) == 0 { // checkPolicy reports it
+		return []*trials{{cfg: cfg, system: cfg.Batch(site), policy: p}}
+	}
+	for i := range p.Allow {
+		next := agent.PlacementOf(&p.Allow[i])
+		if !slices.ContainsFunc(all, func(t *trials) bool { return reflect.DeepEqual(t.where, next) }) {
+			all = append(all, &trials{cfg: cfg, system: cfg.Batch(site), policy: p, where: next, rule: i + 1})
+		}
+	}
+	return all
+}
+
+func (t *trials) run(ctx context.Context, job agent.Trial) (output string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
+	defer cancel()
+	job.Placement, job.Policy, job.Resources.GPUs = t.where, t.policy, max(job.Resources.GPUs, t.gpus)
+	return t.system.Run(ctx, job)
+}
+
+// runPlain runs the smallest job. Many partitions with GPUs accept only jobs that use one.
+func (t *trials) runPlain(ctx context.Context, has siteapi.Capabilities, command []string) (string, error) {
+	output, err := t.run(ctx, agent.Trial{Command: command})
+	if refusal := new(attempt.Refusal); !errors.As(err, &refusal) || refusal.Advice != "" || has.GPUs == 0 {
+		return output, err
+	}
+	output, withGPU := t.run(ctx, agent.Trial{Command: command, Resources: siteapi.Resources{GPUs: 1}})
+	if errors.Is(withGPU, batch.ErrRejected) {
+		return "", err
+	}
+	t.gpus = 1
+	return output, withGPU
+}
+
+// gpuScript prints the GPUs that the batch system has named to the job.
+const gpuScript = `env | grep -E '^(CUDA|ROCR|HIP)_VISIBLE_DEVICES=|^ZE_AFFINITY_MASK=' || true`
+
+// runLarger runs a job with two tasks and a job with a GPU, if the site offers these.
+func (t *trials) runLarger(ctx context.Context, has siteapi.Capabilities) []Result {
+	var checks []func() Result
+	for _, two := range []siteapi.Resources{{Tasks: 2, GPUs: t.gpus}, {Nodes: 2, GPUs: t.gpus}} {
+		if slices.Contains(has.Features, siteapi.FeatureMPI) && has.Shortage(two.Demand()).Of == "" {
+			checks = append(checks, func() Result { return t.checkTasks(ctx, two) })
+			break
+		}
+	}
+	if has.GPUs > 0 {
+		checks = append(checks, func() Result { return t.checkGPU(ctx) })
+	}
+
+	all := make([]Result, len(checks))
+	var jobs sync.WaitGroup
+	for i, check := range checks {
+		jobs.Go(func() { all[i] = check() })
+	}
+	jobs.Wait()
+	return all
+}
+
+func (t *trials) checkTasks(ctx context.Context, r siteapi.Resources) Result {
+	const check = "two tasks"
+	output, err := t.run(ctx, agent.Trial{Command: []string{"/bin/sh", "-c", "echo task"}, Resources: r, MPI: true})
+	if err != nil {
+		return t.problemUnlessWaiting(check, err)
+	}
+	if started := strings.Count(output, "task\n"); started != 2 {
+		return problem(check, fmt.Sprintf("a job with 2 tasks%s started %d", t.forRule(), started),
+			"set batch.mpi in agent.toml to a command that starts a program once for each task of the batch job")
+	}
+	return ok(check, "both ran"+t.forRule())
+}
+
+func (t *trials) checkGPU(ctx context.Context) Result {
+	const check = "GPU"
+	output, err := t.run(ctx, agent.Trial{
+		Command: []string{"/bin/sh", "-c", gpuScript}, Resources: siteapi.Resources{GPUs: 1},
+	})
+	if err != nil {
+		return t.problemUnlessWaiting(check, err)
+	}
+	detail := fmt.Sprintf("a job with one GPU ran%s, with %s", t.forRule(),
+		cmp.Or(strings.Join(strings.Fields(output), " "), "no variable that names the GPU"))
+	if t.gpus > 0 {
+		detail += "; the batch system refuses jobs without a GPU there"
+	}
+	return ok(check, detail)
+}
+
+func (t *trials) forRule() string {
+	if t.rule == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" for rule %d", t.rule)
+}
+
+// problemUnlessWaiting is problem for a check that a busy cluster may prevent. Real jobs would only wait, too.
+func (t *trials) problemUnlessWaiting(check string, err error) Result {
+	if errors.Is(err, attempt.ErrWaiting) {
+		return ok(check, fmt.Sprintf("accepted%s, but not checked: %v; repeat with a larger --wait", t.forRule(), err))
+	}
+	return t.problem(check, err)
+}
+
+func (t *trials) problem(check string, err error) Result {
+	fix := "run such a job by hand as this account"
+	var refusal *attempt.Refusal
+	switch {
+	case errors.As(err, &refusal) && refusal.Advice != "":
+		return problem(check, fmt.Sprintf("%v%s", err, t.inBrackets()), refusal.Advice)
+	case errors.Is(err, attempt.ErrWaiting):
+		fix = "if the queue is long, repeat this check with a larger --wait"
+	}
+	if t.rule > 0 {
+		fix = fmt.Sprintf("check partition, account, qos and options in rule %d of the policy, or %s", t.rule, fix)
+	}
+	return problem(check, err.Error(), fix)
+}
+
+func (t *trials) inBrackets() string {
+	if t.rule == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (rule %d)", t.rule)
+}

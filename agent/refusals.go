@@ -1,0 +1,154 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"consort/agent/batch"
+	"consort/shared/definition"
+	"consort/shared/failpoint"
+	"consort/shared/siteapi"
+)
+
+const (
+	// maxRefusals is how many jobs of a rule the batch system may refuse in a row before the rule gets no more.
+	maxRefusals = 3
+	// refusalTrialTimeout limits the wait for the batch system's answer to a trial job.
+	refusalTrialTimeout = 3 * time.Minute
+)
+
+// refusalTrialGap is the time between two trial jobs for a rule that gets no jobs.
+var refusalTrialGap = failpoint.Shorten(10 * time.Minute)
+
+// refusals stops the rules whose jobs the batch system always refuses. Otherwise the site would take all waiting jobs
+// of such a rule, and each would lose an attempt.
+//
+// One user's oversized jobs must not stop a rule for everybody. So a stopped rule gets a trial job at once, which asks
+// for no more than the code's defaults and each of the refused jobs. The zero value is ready.
+type refusals struct {
+	mu    sync.Mutex
+	rules map[ruleKey]*refusedRule
+}
+
+// ruleKey is what the batch system can notice of a rule.
+type ruleKey struct{ definition, placement string }
+
+func keyOf(definition string, where batch.Placement) ruleKey { return ruleKey{definition, where.Key()} }
+
+type refusedRule struct {
+	count     int    // of refusals in a row
+	reason    string // of the last one
+	trial     Trial
+	nextTrial time.Time
+}
+
+// allowed is called for each job that a rule allows.
+func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if key := keyOf(d.Name, where); r.rules[key] == nil {
+		if r.rules == nil {
+			r.rules = map[ruleKey]*refusedRule{}
+		}
+		defaults, _ := d.Resources(nil)
+		r.rules[key] = &refusedRule{trial: Trial{
+			Command: []string{"/bin/true"}, Placement: where,
+			Resources: siteapi.Resources(defaults), RunLimit: d.Duration.Default.Std(),
+		}}
+	}
+}
+
+// submitted gets the answer to each submit.
+func (r *refusals) submitted(lease *siteapi.Lease, where batch.Placement, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rule := r.rules[keyOf(lease.Definition.Name, where)]
+	switch {
+	case rule == nil: // the policy has changed since the job was allowed
+	case err == nil:
+		rule.count, rule.nextTrial = 0, time.Time{}
+		rule.trial.shrinkTo(lease)
+	case errors.Is(err, batch.ErrRejected):
+		rule.count, rule.reason = rule.count+1, err.Error()
+		rule.trial.shrinkTo(lease)
+	}
+}
+
+// shrinkTo makes the trial job no larger than a real job.
+func (t *Trial) shrinkTo(lease *siteapi.Lease) {
+	r, job := &t.Resources, lease.Resources
+	r.Nodes, r.Tasks, r.Cores = min(r.Nodes, job.Nodes), min(r.Tasks, job.Tasks), min(r.Cores, job.Cores)
+	r.GPUs, r.MemoryBytes = min(r.GPUs, job.GPUs), min(r.MemoryBytes, job.MemoryBytes)
+	t.RunLimit = min(t.RunLimit, time.Duration(lease.RunLimitSeconds)*time.Second)
+}
+
+// problem returns why a rule gets no jobs. It is empty if it does.
+func (r *refusals) problem(definition string, where batch.Placement) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rule := r.rules[keyOf(definition, where)]
+	if rule == nil || rule.count < maxRefusals {
+		return ""
+	}
+	return fmt.Sprintf("jobs of %s are stopped until the policy changes or a trial job passes, because %s",
+		definition, rule.reason)
+}
+
+// forget is called when the policy has changed.
+func (r *refusals) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rules = nil
+}
+
+// due returns the stopped rules that are to be tried now, or all of them, with their trial jobs.
+func (r *refusals) due(all bool) map[*refusedRule]Trial {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	due := map[*refusedRule]Trial{}
+	for _, rule := range r.rules {
+		if rule.count >= maxRefusals && (all || !time.Now().Before(rule.nextTrial)) {
+			due[rule], rule.nextTrial = rule.trial, time.Now().Add(refusalTrialGap)
+		}
+	}
+	return due
+}
+
+// watch submits trial jobs for stopped rules until ctx ends: from time to time, and when the file changes that the
+// doctor writes after a trial job of its own.
+func (r *refusals) watch(
+	ctx context.Context, doctor watchedFile, offer func(context.Context, Trial) error, logger *slog.Logger,
+) {
+	ticker := time.NewTicker(policyCheckInterval)
+	defer ticker.Stop()
+	doctor.remember()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+
+		hasRun := doctor.hasChanged()
+		if hasRun {
+			doctor.remember()
+		}
+		for rule, trial := range r.due(hasRun) {
+			limited, cancel := context.WithTimeout(ctx, refusalTrialTimeout)
+			err := offer(limited, trial)
+			cancel()
+			if err != nil {
+				logger.Warn(`a rule gets no jobs, because its trial job failed; run "consort-agent doctor"`, "error", err)
+				continue
+			}
+			logger.Info("the batch system has accepted a trial job, so its rule gets jobs again")
+			r.mu.Lock()
+			rule.count, rule.nextTrial = 0, time.Time{}
+			r.mu.Unlock()
+		}
+	}
+}

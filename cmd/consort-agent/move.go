@@ -1,0 +1,48 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/agent"
+	"consort/shared/shellword"
+)
+
+func moveCommand() *cobra.Command {
+	var configFile string
+	cmd := &cobra.Command{
+		Use:   "move FOLDER",
+		Short: "Move the key and the policy to where jobs cannot reach them",
+		Long: `Move agent.toml, the site's key, the policy, the state folder and this program
+into a new FOLDER, and write their new paths into agent.toml. The work folder
+stays where it is.
+
+Jobs run under this account, so choose a disk that the compute nodes do not
+mount. "consort-agent doctor" proposes one. Stop the agent first; its jobs
+continue.`,
+		Example: "  consort-agent move /local/consort",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cfg, err := agent.LoadConfig(configFile)
+			if err != nil {
+				return err
+			}
+			moved, err := agent.Move(cfg, args[0])
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), `Moved. Check the site, and start the agent, also in its service, with the new paths:
+  %[1]s doctor --config %[2]s
+  %[1]s run --config %[2]s
+`, shellword.Quote(moved.Program), shellword.Quote(moved.ConfigFile))
+			if len(moved.Left) > 0 {
+				return fmt.Errorf("cannot remove the old %s; remove them by hand", strings.Join(moved.Left, ", "))
+			}
+			return nil
+		},
+	}
+	addConfigFlag(cmd, &configFile)
+	return cmd
+}
