@@ -60,15 +60,19 @@ var diskFileSystems = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, 0x2fc12fc1,
 }
 
+// isDisk reports whether a folder is on a disk of this machine on which the agent could live.
+func isDisk(dir string) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(dir+"/", &disk) == nil && slices.Contains(diskFileSystems, uint32(disk.Type)) &&
+		disk.Flags&(unix.ST_RDONLY|unix.ST_NOEXEC) == 0
+}
+
 // privateFolder proposes a folder, below one of some parents, that the compute nodes probably do not see. It prefers
 // one that this account can create. It is empty if there is none.
 func privateFolder(parents []string, work string) (dir string, needsRoot bool) {
 	name := fmt.Sprintf("consort-%s", cmp.Or(os.Getenv("USER"), fmt.Sprint(os.Getuid())))
 	for _, parent := range parents {
-		var disk unix.Statfs_t
-		if info, err := os.Stat(parent); err != nil || !info.IsDir() || unix.Statfs(parent, &disk) != nil ||
-			!slices.Contains(diskFileSystems, uint32(disk.Type)) || disk.Flags&(unix.ST_RDONLY|unix.ST_NOEXEC) != 0 ||
-			isShared(parent, work) {
+		if !isDisk(parent) || isShared(parent, work) {
 			continue
 		}
 		next := filepath.Join(parent, name)

@@ -148,6 +148,7 @@ func TestPolicyForDrafts(t *testing.T) {
 		}
 		p := openPolicy(path, t.TempDir(), refusePlacement, slog.New(slog.DiscardHandler))
 		p.capabilities = func(batch.Placement) siteapi.Capabilities { return siteapi.Capabilities{} }
+		p.batchProblem = func(batch.Placement) string { return "" }
 		for i, c := range []struct {
 			version string
 			want    bool

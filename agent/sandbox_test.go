@@ -80,8 +80,8 @@ func TestWarnsOfSharedFiles(t *testing.T) {
 	for _, c := range []struct{ name, key, policy, want string }{
 		{"all shared", shared, shared, "can read the site's key " + shared + "/agent.key and change the policy " + shared},
 		{"own disk", own, own, ""},
-		{"key shared", shared, own, "can read the site's key " + shared + "/agent.key, because"},
-		{"policy shared", own, shared, "can change the policy " + shared + "/policy.toml, because"},
+		{"key shared", shared, own, "can read the site's key " + shared + "/agent.key; "},
+		{"policy shared", own, shared, "can change the policy " + shared + "/policy.toml; "},
 	} {
 		cfg := Config{Work: shared, KeyFile: filepath.Join(c.key, "agent.key"), Policy: filepath.Join(c.policy, "policy.toml")}
 		for _, path := range []string{cfg.KeyFile, cfg.Policy} {

@@ -25,9 +25,14 @@ const verifyUnit = `export XDG_RUNTIME_DIR=$HOME
 systemd-analyze --user verify ~/.config/systemd/user/consort-agent.service 2>&1 && echo valid`
 
 // exposedAgent checks and starts an agent whose files are in the home folder, which the compute nodes mount.
-const exposedAgent = `cp agent.toml agent.key policy.toml ~
+const exposedAgent = `cp agent.key policy.toml ~
+sed "s|/local/consort|$HOME|" agent.toml >~/agent.toml
 ./consort-agent doctor --config ~/agent.toml
 timeout 2 ./consort-agent run --config ~/agent.toml 2>&1`
+
+// movedAgent protects the files of exposedAgent.
+const movedAgent = `./consort-agent move --config ~/agent.toml /local/safe
+/local/safe/consort-agent doctor --config /local/safe/agent.toml`
 
 // TestSiteAdminPageWorks runs the commands of docs/site-admin.md on a login node of a real Slurm cluster.
 func TestSiteAdminPageWorks(t *testing.T) {
@@ -46,6 +51,7 @@ func TestSiteAdminPageWorks(t *testing.T) {
 		{verifyUnit, `^valid\s*$`},
 		{"grep WARN agent.log", `^\s*$`},
 		{exposedAgent, `problem +protection +a job can read \S+ and write [\s\S]*WARN.* can read the site's key`},
+		{movedAgent, `^Moved\.[\s\S]*ok +protection`},
 	} {
 		blocks = append(blocks, more.text)
 		steps = append(steps, snippet{want: regexp.MustCompile(more.want)})

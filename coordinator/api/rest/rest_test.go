@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -126,6 +127,26 @@ func TestSiteProblem(t *testing.T) {
 		err := json.Unmarshal(get(n, coordtest.Alice, "/sites").Body, &list)
 		if err != nil || len(list.Sites) != 1 || list.Sites[0].Problem != problem || list.Sites[0].State != "online" {
 			t.Errorf("%+v, %v; want %q", list, err, problem)
+		}
+	}
+}
+
+// TestSiteWarnings: everybody reads which rules get no jobs, but only operators read that a site is not protected.
+func TestSiteWarnings(t *testing.T) {
+	n := coordtest.New(t)
+	site := n.AddSite("paris")
+	poll := site.PollRequest(1, 0)
+	poll.Unprotected = "read the site's key"
+	poll.Accepts = []siteapi.AcceptRule{{Problem: "stopped"}, {}, {Problem: "stopped"}}
+	if status, e := site.Call(siteapi.PollPath, poll, nil); e != nil {
+		t.Fatalf("%d %+v", status, e)
+	}
+	for user, want := range map[string]string{coordtest.Alice: "", coordtest.Operator: poll.Unprotected} {
+		var list userapi.SiteList
+		err := json.Unmarshal(get(n, user, "/sites").Body, &list)
+		if err != nil || len(list.Sites) != 1 || list.Sites[0].Unprotected != want ||
+			!slices.Equal(list.Sites[0].Paused, []string{"stopped"}) {
+			t.Errorf("%s: %+v, %v; want one paused rule, and unprotected %q", user, list, err, want)
 		}
 	}
 }
