@@ -99,7 +99,10 @@ need_account() {
 	[ "$(id -u)" = 0 ] || die "only root can start this batch system"
 	wait_for 30 make_account || die "cannot create the account $ACCOUNT"
 }
-make_account() { id $ACCOUNT || /usr/sbin/useradd --create-home --user-group --shell /bin/sh $ACCOUNT; }
+make_account() (
+	flock 7
+	id $ACCOUNT || /usr/sbin/useradd --create-home --user-group --shell /bin/sh $ACCOUNT
+) 7>/run/lock/consort-account
 
 # as_account COMMAND...: runs a command as $ACCOUNT
 as_account() { (cd / && setpriv --reuid=$ACCOUNT --regid=$ACCOUNT --init-groups "$@"); }
