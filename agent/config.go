@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"consort/agent/batch/slurm"
 	"consort/shared/config"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -54,6 +55,8 @@ type Batch struct {
 	MPI         []string      // command that starts a program once for each task; empty: the batch system's own
 
 	ParallelEnvironment string // for gridengine: gives a job several cores of one node; empty: smp
+
+	Slurm slurm.Settings // only for slurm
 }
 
 // Values of Batch.Sandbox.
@@ -91,6 +94,12 @@ type batchTable struct {
 	MPI      []string        `toml:"mpi,omitempty"`
 
 	ParallelEnvironment string `toml:"parallel_environment,omitempty"`
+
+	Cluster      string            `toml:"cluster,omitempty"`
+	MemoryOption string            `toml:"memory_option,omitempty"`
+	CoresOption  string            `toml:"cores_option,omitempty"`
+	GPUsOption   string            `toml:"gpus_option,omitempty"`
+	Environment  map[string]string `toml:"environment,omitempty"`
 }
 
 type sftpTable struct {
@@ -129,6 +138,10 @@ func LoadConfig(path string) (Config, error) {
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
 			ParallelEnvironment: f.Batch.ParallelEnvironment,
+			Slurm: slurm.Settings{
+				Cluster: f.Batch.Cluster, Environment: f.Batch.Environment,
+				MemoryOption: f.Batch.MemoryOption, CoresOption: f.Batch.CoresOption, GPUsOption: f.Batch.GPUsOption,
+			},
 		},
 	}
 
@@ -183,7 +196,7 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("sftp[%d]: must have an address and a host_key such as \"ssh-ed25519 AAAA…\"", i)
 		}
 	}
-	return nil
+	return c.Batch.validateSlurm()
 }
 
 func parseHostKey(s siteapi.SFTP) (ssh.PublicKey, error) {

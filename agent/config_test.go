@@ -82,6 +82,7 @@ cluster = "c1"
 address = "127.0.0.1:2"
 host_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFZ5hW5VqvFZ7E7tnJmkzVJ4H6d9h0m5g1x2y3z4a5b6"
 `
+	const withSlurm = "work = 'w'\n[batch]\nsystem = 'slurm'\n"
 	for _, c := range []struct{ name, old, new, want string }{
 		{"unknown key", "cluster", "clusterr = 1\ncluster", "agent.toml:3: clusterr"},
 		{"no server", `servers = ["http://127.0.0.1:1"]`, "servers = []", "servers"},
@@ -89,6 +90,13 @@ host_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFZ5hW5VqvFZ7E7tnJmkzVJ4H6d9h0m5
 		{"no cluster", `"c1"`, `""`, "cluster"},
 		{"no pin", "ssh-ed25519", "nonsense", "sftp[0]"},
 		{"batch system", "[[sftp]]", "[batch]\nsystem = \"slurmm\"\n[[sftp]]", "batch.system"},
+		{"only for Slurm", "[[sftp]]", "[batch]\ncluster = 'a'\n[[sftp]]", "batch.cluster: this key is only for slurm"},
+		{"two clusters", "[[sftp]]", withSlurm + "cluster = 'a,b'\n[[sftp]]", "batch.cluster: \"a,b\" is not"},
+		{"memory", "[[sftp]]", withSlurm + "memory_option = 'mem'\n[[sftp]]", "batch.memory_option: unknown value"},
+		{"cores", "[[sftp]]", withSlurm + "cores_option = '-c'\n[[sftp]]", "batch.cores_option: unknown value"},
+		{"GPUs", "[[sftp]]", withSlurm + "gpus_option = '--gres=a100'\n[[sftp]]", "--gres=gpu:TYPE"},
+		{"variable", "[[sftp]]", withSlurm + "environment.SBATCH_WAIT = '1'\n[[sftp]]", "batch.environment.SBATCH_WAIT"},
+		{"cluster as a variable", "[[sftp]]", withSlurm + "environment.SLURM_CLUSTERS = 'a'\n[[sftp]]", "use batch.cluster"},
 		{"negative", "[[sftp]]", "[batch]\nslots = -1\n[[sftp]]", "batch"},
 	} {
 		path := filepath.Join(t.TempDir(), "agent.toml")

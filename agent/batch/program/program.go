@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -88,8 +89,8 @@ func (r Runner) Run(ctx context.Context, c Command) Answer {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, &out, messages
 	err := cmd.Run()
 	a := Answer{
-		Out: out.String(), Message: messages.text(c.Name), Started: cmd.Process != nil, IsStopped: messages.isStopped,
-		IsComplete: cmd.ProcessState != nil && cmd.ProcessState.Exited(),
+		Out: out.String(), Message: OneLine(c.Name, string(messages.data)), Started: cmd.Process != nil,
+		IsStopped: messages.isStopped, IsComplete: cmd.ProcessState != nil && cmd.ProcessState.Exited(),
 	}
 
 	switch {
@@ -132,10 +133,15 @@ func (m *messages) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// text returns the messages in one line, without the name of the command.
-func (m *messages) text(name string) string {
+var colour = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
+
+// WithoutColours removes the control sequences for terminals from a text.
+func WithoutColours(text string) string { return colour.ReplaceAllString(text, "") }
+
+// OneLine returns the beginning of what a command has printed in one line, without the name of the command.
+func OneLine(name, text string) string {
 	var lines []string
-	for line := range strings.Lines(strings.ToValidUTF8(string(m.data), "?")) {
+	for line := range strings.Lines(strings.ToValidUTF8(WithoutColours(text[:min(len(text), maxMessage)]), "?")) {
 		line = strings.TrimPrefix(strings.TrimPrefix(line, name+": "), "error: ")
 		if line = strings.TrimSpace(line); line != "" {
 			lines = append(lines, line)

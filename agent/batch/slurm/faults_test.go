@@ -183,21 +183,6 @@ func TestHiddenPartition(t *testing.T) {
 	})
 }
 
-// TestSlowScript: a site has a script in place of sbatch that takes longer than other commands may.
-func TestSlowScript(t *testing.T) {
-	dir := t.TempDir()
-	script := "#!/bin/sh\nsleep 1\necho 7\n"
-	if err := os.WriteFile(filepath.Join(dir, "sbatch"), []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	spec := batchtest.NewSpec(t, dir, "exit 0")
-	spec.WallTime = time.Minute
-	if r := submitOne(t, slurm.New(slurm.Config{Timeout: 900 * time.Millisecond}), spec); r.ID != "7" || r.Err != nil {
-		t.Errorf("%+v", r)
-	}
-}
-
 // TestNoAccounting: a site without accounting is complete, and its jobs end.
 func TestNoAccounting(t *testing.T) {
 	t.Parallel()

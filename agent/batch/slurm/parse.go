@@ -1,10 +1,8 @@
 package slurm
 
 import (
-	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -26,13 +24,41 @@ const queueFormat = recordMark + "%i" + fieldMark + "%j" + fieldMark + "%T" + fi
 // records splits the output of a command into records of n fields. It leaves out all others.
 func records(out string, n int) (list [][]string) {
 	for record := range strings.SplitSeq(out, recordMark) {
-		fields := strings.Split(strings.TrimSuffix(record, "\n"), fieldMark)
-		if len(fields) == n {
+		if fields := strings.Split(record, fieldMark); len(fields) == n {
+			fields[n-1], _, _ = strings.Cut(fields[n-1], "\n") // a site's script may print more
 			list = append(list, fields)
 		}
 	}
 	return list
 }
+
+func unreadable(command, out string) error {
+	const supported = "Slurm from version 22.05, and scripts that pass on all options and the output"
+	return &batch.UnreadableError{Command: command, Output: out, Supported: supported}
+}
+
+var clusterLine = regexp.MustCompile(`(?m)^CLUSTER: \S+$`)
+
+// isBlank reports whether the output of a command has nothing but the name of the cluster.
+func isBlank(out string) bool { return strings.TrimSpace(clusterLine.ReplaceAllString(out, "")) == "" }
+
+// checkQueue returns an error if the output of squeue is not in queueFormat. The header shows the format also if there
+// is no job, so that a site's banner is no error.
+func checkQueue(out string) error {
+	list := records(out, 7)
+	isReadable := func(f []string) bool { return f[0] == "JOBID" || idPattern.MatchString(f[0]) && isState(f[2]) }
+	for _, f := range list {
+		if batch.ValidName(f[1]) && !isReadable(f) {
+			return unreadable("squeue", strings.Join(f, " "))
+		}
+	}
+	if len(list) == 0 && !isBlank(out) {
+		return unreadable("squeue", out)
+	}
+	return nil
+}
+
+var isState = regexp.MustCompile(`^[A-Z_]{3,}$`).MatchString
 
 func parseQueue(out string) []batch.Status {
 	var list []batch.Status
@@ -141,6 +167,18 @@ func endCause(cause batch.Cause, word, reason string) batch.Cause {
 
 // historyFormat has the job's name last, because it can have any characters, also the separator.
 const historyFormat = "JobID,State,ExitCode,Start,End,NodeList,TotalCPU,MaxRSS,Reason,JobName"
+
+// historyLine matches the header of sacct, or the beginning of a job's line.
+var historyLine = regexp.MustCompile(`(?m)^(JobID\|State\|ExitCode|[0-9][^|\n]*\|[A-Z_]+[^|\n]*\|[0-9]+:[0-9]+)` +
+	`(\|[^|\n]*){7}`)
+
+// checkHistory is like checkQueue, for sacct and historyFormat.
+func checkHistory(out string) error {
+	if !isBlank(out) && !historyLine.MatchString(out) {
+		return unreadable("sacct", out)
+	}
+	return nil
+}
 
 // entry is a job in the accounting. A job that was requeued has several.
 type entry struct {
@@ -280,89 +318,4 @@ func parseSize(text string) int64 {
 	}
 	n, _ := strconv.ParseFloat(m[1], 64)
 	return int64(n * float64(int64(1)<<(10*strings.Index("_KMGT", m[2]))))
-}
-
-// partition is a partition with more than the Tracker needs.
-type partition struct {
-	batch.Partition
-	isDefault      bool // for jobs that ask for no partition
-	hasDefaultWall bool // jobs that ask for no wall time get less than LongestWall
-}
-
-// partitionFormat: name, name with a star if it is the default, availability, longest and default wall time, state of
-// nodes, number of such nodes, and cores, MB and generic resources of each.
-const partitionFormat = recordMark + "%R" + fieldMark + "%P" + fieldMark + "%a" + fieldMark + "%l" + fieldMark +
-	"%L" + fieldMark + "%T" + fieldMark + "%D" + fieldMark + "%c" + fieldMark + "%m" + fieldMark + "%G"
-
-// parsePartitions joins the records of each partition: sinfo prints one for each kind of node.
-func parsePartitions(out string) ([]partition, error) {
-	var list []partition
-	for _, f := range records(out, 10) {
-		i := slices.IndexFunc(list, func(p partition) bool { return p.Name == f[0] })
-		if i < 0 {
-			i = len(list)
-			list = append(list, newPartition(f))
-		}
-		list[i].addNodes(f[5:])
-	}
-	if len(list) == 0 {
-		return nil, fmt.Errorf("%w: sinfo lists no partition", batch.ErrUnavailable)
-	}
-
-	if i := slices.IndexFunc(list, func(p partition) bool { return p.isDefault }); i > 0 {
-		first := list[i]
-		list = slices.Insert(slices.Delete(list, i, i+1), 0, first)
-	}
-	for i, p := range list {
-		if p.Nodes == 0 && p.Unavailable == "" {
-			list[i].Unavailable = "no node of the partition " + p.Name + " is in operation"
-		}
-	}
-	return list, nil
-}
-
-func newPartition(f []string) partition {
-	p := partition{isDefault: strings.HasSuffix(f[1], "*")}
-	p.Name = f[0]
-	p.LongestWall, _ = parseDuration(f[3]) // zero for "infinite"
-	p.hasDefaultWall = f[4] != "n/a" && f[4] != f[3]
-	if f[2] != "up" {
-		p.Unavailable = fmt.Sprintf("the state of the partition %s is %q", p.Name, f[2])
-	}
-	return p
-}
-
-// operating are the states of nodes that run jobs now or soon. A letter after the state shows details, such as "~" for
-// a node that is switched off until it is needed. With "*", the node does not answer.
-var operating = regexp.MustCompile(`^(idle|mixed|allocated|completing|planned|reserved)[~#%^@$!-]?$`)
-
-// addNodes adds nodes of one kind: state, number, and cores, MB and generic resources of each.
-func (p *partition) addNodes(f []string) {
-	var n [3]int
-	for i := range n {
-		n[i], _ = strconv.Atoi(f[i+1])
-	}
-	count, cores, memory := n[0], n[1], int64(n[2])<<20
-	if !operating.MatchString(f[0]) || min(count, cores, n[2]) < 0 {
-		return
-	}
-	p.Nodes += count
-	p.Cores += count * cores
-	p.MemoryBytes += int64(count) * memory
-	gpus := countGPUs(f[4])
-	p.GPUs += count * gpus
-	p.NodeGPUs = max(p.NodeGPUs, gpus)
-	p.NodeCores = max(p.NodeCores, cores)
-	p.NodeMemory = max(p.NodeMemory, memory)
-}
-
-var gpuPattern = regexp.MustCompile(`(?:^|,)gpu(?::[^:,(]*[^:,(0-9][^:,(]*)?:([0-9]{1,4})`)
-
-// countGPUs counts the GPUs in a list such as "gpu:a100:4(S:0-1),gpu:v100:2,license:1".
-func countGPUs(list string) (sum int) {
-	for _, m := range gpuPattern.FindAllStringSubmatch(list, -1) {
-		n, _ := strconv.Atoi(m[1])
-		sum += n
-	}
-	return sum
 }

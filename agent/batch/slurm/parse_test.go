@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/agent/batch"
+	"consort/shared/siteapi"
 )
 
 // versions are those of the recorded outputs in testdata. A job's name says what happened to it.
@@ -145,9 +146,13 @@ func TestPartitions(t *testing.T) {
 		if err != nil || len(list) != 4 {
 			t.Fatalf("%s: %+v, %v", version, list, err)
 		}
+		l := &layout{partitions: list}
+		l.complete(Settings{})
+		list = l.partitions
 		gpus := map[string]int{"22.05": 2}[version]
 		main := batch.Partition{Name: "main", Nodes: 1, Cores: 24, MemoryBytes: 4000 << 20, NodeCores: 24,
-			NodeMemory: 4000 << 20, GPUs: gpus, NodeGPUs: gpus, LongestWall: time.Hour}
+			NodeMemory: 4000 << 20, GPUs: gpus, NodeGPUs: gpus, LongestWall: time.Hour,
+			Kinds: []siteapi.NodeKind{{Count: 1, Cores: 24, GPUs: gpus, MemoryBytes: 4000 << 20}}}
 		if !reflect.DeepEqual(list[0].Partition, main) {
 			t.Errorf("%s: %+v, want %+v", version, list[0], main)
 		}
@@ -157,7 +162,7 @@ func TestPartitions(t *testing.T) {
 			}
 		}
 		for names, want := range map[string]string{"": "60", "low": "UNLIMITED", "low,main": "60", "high": ""} {
-			if got := longestWall(list, names); got != want {
+			if got := longestWall(l.selected(names)); got != want {
 				t.Errorf("%s: the longest wall time of %q is %q, want %q", version, names, got, want)
 			}
 		}
@@ -169,8 +174,9 @@ func TestPartitions(t *testing.T) {
 
 func TestCountGPUs(t *testing.T) {
 	for list, want := range map[string]int{"(null)": 0, "gpu:2": 2, "gpu:a100:4(S:0-1)": 4, "gpu:tesla:2,gpu:kepler:1": 3,
-		"nvme:3,gpu:1": 1, "gpu:a100_3g.20gb:6(S:0)": 6, "license:4": 0} {
-		if got := countGPUs(list); got != want {
+		"nvme:3,gpu:1": 1, "gpu:a100_3g.20gb:6(S:0)": 6, "license:4": 0, "gpu:3090:2(S:0,1)": 2,
+		"gpu:no_consume:1": 1} {
+		if got := countGPUs(list, ""); got != want {
 			t.Errorf("%s: %d GPUs, want %d", list, got, want)
 		}
 	}
@@ -213,7 +219,9 @@ func FuzzPartitions(f *testing.F) {
 		if (err == nil) != (len(list) > 0) {
 			t.Errorf("%+v, %v", list, err)
 		}
-		for _, p := range list {
+		l := &layout{partitions: list}
+		l.complete(Settings{})
+		for _, p := range l.partitions {
 			if min(p.Nodes, p.Cores, p.GPUs, p.NodeCores) < 0 || min(p.MemoryBytes, p.NodeMemory, int64(p.LongestWall)) < 0 {
 				t.Errorf("%+v", p)
 			}

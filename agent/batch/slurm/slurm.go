@@ -2,9 +2,13 @@
 // text output, because the JSON output differs between versions of Slurm, and has wrong exit codes in some of them.
 //
 //   - slurm.go: what the agent needs for each job
+//   - config.go: the settings of agent.toml
+//   - layout.go, partition.go: how the cluster is configured, and what jobs can use in each partition
 //   - submit.go: the options of sbatch, and the meaning of its messages
+//   - resources.go: the ways to ask for memory, cores and GPUs
+//   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
-//   - parse.go: the output of squeue, sacct and sinfo
+//   - parse.go: the output of squeue and sacct
 //   - preempt.go: jobs that fail because they are about to be preempted
 //   - check.go: problems that an administrator can correct
 package slurm
@@ -13,59 +17,65 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
 )
 
-// Config configures a System. The zero value is usable.
-type Config struct {
-	Timeout  time.Duration // of each command; 0: 30 s. sbatch has four times as long
-	ConfFile string        // path of slurm.conf; empty: as Slurm's commands find it
-}
-
 // System is a Slurm cluster. It implements batch.System.
 type System struct {
 	runner   program.Runner
+	settings Settings
 	failures failures
+
+	last    atomic.Pointer[layout] // nil until Slurm has answered
+	reading singleflight.Group
 }
 
 var (
 	_ batch.System         = (*System)(nil)
 	_ batch.ArraySubmitter = (*System)(nil)
+	_ batch.Adviser        = (*System)(nil)
 	_ batch.Shortener      = (*System)(nil)
 )
 
 // New returns a System. It starts nothing; see Check.
 func New(cfg Config) *System {
-	// Without SLURM_BITSTR_LEN, sacct shortens the list of the members of an array.
-	env := append(program.Inherit("SLURM_CONF"), "SLURM_TIME_FORMAT=%s", "SLURM_BITSTR_LEN=0")
-	if cfg.ConfFile != "" {
-		env = append(env, "SLURM_CONF="+cfg.ConfFile)
-	}
-	return &System{runner: program.Runner{Timeout: cfg.Timeout, Env: env}}
+	return &System{runner: program.Runner{Timeout: cfg.Timeout, Env: cfg.environment()}, settings: cfg.Settings}
 }
 
-// Capacity returns the partitions, the default one first.
+// inCluster returns the arguments of a command for the cluster of the settings.
+func (s *System) inCluster(args []string) []string {
+	if s.settings.Cluster == "" {
+		return args
+	}
+	return append([]string{"--clusters=" + s.settings.Cluster}, args...)
+}
+
+func (s *System) run(ctx context.Context, c program.Command) program.Answer {
+	c.Args = s.inCluster(c.Args)
+	return s.runner.Run(ctx, c)
+}
+
+func (s *System) query(ctx context.Context, name string, args ...string) (string, error) {
+	return s.runner.Query(ctx, name, s.inCluster(args)...)
+}
+
+// Capacity returns the partitions, the default one first. Later submits use the configuration that it has read.
 func (s *System) Capacity(ctx context.Context) (batch.Capacity, error) {
-	partitions, err := s.partitions(ctx)
+	l, err := s.replace(ctx, s.last.Load())
 	if err != nil {
 		return batch.Capacity{}, err
 	}
 	var c batch.Capacity
-	for _, p := range partitions {
+	for _, p := range l.partitions {
 		c.Partitions = append(c.Partitions, p.Partition)
 	}
 	return c, nil
-}
-
-func (s *System) partitions(ctx context.Context) ([]partition, error) {
-	out, err := s.runner.Query(ctx, "sinfo", "--noheader", "--exact", "--format="+partitionFormat)
-	if err != nil {
-		return nil, err
-	}
-	return parsePartitions(out)
 }
 
 // Queue returns the jobs of the agent's account, also those in hidden partitions. Slurm lists a job for some minutes
@@ -73,6 +83,9 @@ func (s *System) partitions(ctx context.Context) ([]partition, error) {
 func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 	out, err := s.squeue(ctx, "--states=all", "--format="+queueFormat)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkQueue(out); err != nil {
 		return nil, err
 	}
 	list := parseQueue(out)
@@ -83,7 +96,7 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 }
 
 func (s *System) squeue(ctx context.Context, states, format string) (string, error) {
-	return s.runner.Query(ctx, "squeue", "--me", "--all", "--array", "--noheader", states, format)
+	return s.query(ctx, "squeue", "--me", "--all", "--array", states, format)
 }
 
 // maxRefs is the greatest number of jobs in one command. It keeps the load on Slurm's database low.
@@ -126,9 +139,12 @@ func (s *System) history(ctx context.Context, refs []batch.Ref, found map[batch.
 	if refs[0].ID != "" {
 		selected = []string{"--jobs=" + joinIDs(refs)}
 	}
-	out, err := s.runner.Query(ctx, "sacct", append(selected, "--noheader", "--parsable2", "--noconvert", "--duplicates",
+	out, err := s.query(ctx, "sacct", append(selected, "--parsable2", "--noconvert", "--duplicates",
 		"--format="+historyFormat)...)
 	if err != nil {
+		return err
+	}
+	if err := checkHistory(out); err != nil {
 		return err
 	}
 	findRecords(parseHistory(out), refs, found)
@@ -169,7 +185,7 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 		for _, r := range some {
 			args = append(args, r.ID)
 		}
-		if _, err := s.runner.Query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
+		if _, err := s.query(ctx, "scancel", args...); err != nil && !strings.Contains(err.Error(), "Invalid job id") {
 			return err
 		}
 	}
@@ -180,7 +196,7 @@ func (s *System) Cancel(ctx context.Context, refs []batch.Ref) error {
 // account, and lets it wait.
 func (s *System) Shorten(ctx context.Context, refs []batch.Ref, wall time.Duration) error {
 	for some := range slices.Chunk(refs, maxRefs) {
-		_, err := s.runner.Query(ctx, "scontrol", "update", "JobId="+joinIDs(some), "TimeLimit="+minutes(wall))
+		_, err := s.query(ctx, "scontrol", "update", "JobId="+joinIDs(some), "TimeLimit="+minutes(wall))
 		if err != nil {
 			return err
 		}

@@ -1,9 +1,12 @@
 package slurm
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,26 +33,37 @@ func (s *System) sbatch(ctx context.Context, spec batch.Spec, more ...string) (s
 	}
 	defer script.Close()
 
-	wall, err := s.wallTime(ctx, spec)
+	l, err := s.layout(ctx)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", batch.ErrBusy, err)
 	}
-	// srun does not use the cores per task of the job, but reads this variable, which the job inherits.
-	cores := "SRUN_CPUS_PER_TASK=" + strconv.Itoa(max(1, spec.Resources.Cores))
+	c := l.command(spec, s.settings, more...)
+	c.Stdin = script
+	a := s.run(ctx, c)
+	return answeredID(a), submitError(a)
+}
+
+// command returns the call of sbatch for a job, without its script.
+func (l *layout) command(spec batch.Spec, s Settings, more ...string) program.Command {
+	spec.Placement.Partition = cmp.Or(spec.Placement.Partition, s.Environment["SBATCH_PARTITION"])
+	q := l.request(spec, s)
+	args := slices.Concat(options(spec), q.options)
+	if wall := l.wallTime(spec); wall != "" {
+		args = append(args, "--time="+wall)
+	}
 
 	// When Slurm takes no jobs at the moment, sbatch says "retrying", waits, and tries again for two minutes. It would
 	// block the agent for that time. The first wait is a second long, so no job is being submitted when it is stopped.
-	a := s.runner.Run(ctx, program.Command{
-		Name: "sbatch", Args: append(options(spec, wall), more...), Env: []string{cores}, Stdin: script,
-		IsSubmit: true, StopAt: "retrying",
-	})
-	return submittedID(a.Out), submitError(a)
+	return program.Command{
+		Name: "sbatch", Args: append(args, more...), Env: q.variables, IsSubmit: true, StopAt: "retrying",
+	}
 }
 
-// options returns the options of sbatch. The last one of two equal options counts, so those of the policy come first.
-func options(spec batch.Spec, wall string) []string {
-	r, p := spec.Resources, spec.Placement
-	args := append([]string{}, p.Options...)
+// options returns the options of sbatch, apart from resources and time. The last one of two equal options counts, so
+// the policy can replace only the first: by default, Slurm would give a job the ulimits of the login node.
+func options(spec batch.Spec) []string {
+	p := spec.Placement
+	args := append([]string{"--propagate=NONE"}, p.Options...)
 	add := func(name, value string) {
 		if value != "" {
 			args = append(args, "--"+name+"="+value)
@@ -66,20 +80,6 @@ func options(spec batch.Spec, wall string) []string {
 	add("chdir", spec.Dir)
 	add("output", strings.ReplaceAll(spec.Dir, "%", "%%")+"/"+batch.LogFile)
 	add("open-mode", "append")
-
-	add("nodes", strconv.Itoa(max(1, r.Nodes)))
-	add("ntasks", strconv.Itoa(r.TotalTasks()))
-	if nodes := max(1, r.Nodes); r.TotalTasks()%nodes == 0 { // otherwise, Slurm fills one node after the other
-		add("ntasks-per-node", strconv.Itoa(r.TotalTasks()/nodes))
-	}
-	add("cpus-per-task", strconv.Itoa(max(1, r.Cores)))
-	if r.MemoryBytes > 0 {
-		add("mem", strconv.FormatInt((r.MemoryBytes+1<<20-1)>>20, 10)+"M")
-	}
-	if r.GPUs > 0 {
-		add("gpus-per-task", strconv.Itoa(r.GPUs))
-	}
-	add("time", wall)
 	return args
 }
 
@@ -98,15 +98,11 @@ func comment(text, owner string) string {
 
 // wallTime returns the value of the option --time, which has a resolution of one minute. If a job needs the longest
 // possible time, that is the partition's limit; without the option, Slurm would end the job after the default time.
-func (s *System) wallTime(ctx context.Context, spec batch.Spec) (string, error) {
+func (l *layout) wallTime(spec batch.Spec) string {
 	if spec.WallTime > 0 {
-		return minutes(spec.WallTime), nil
+		return minutes(spec.WallTime)
 	}
-	partitions, err := s.partitions(ctx)
-	if err != nil {
-		return "", err
-	}
-	return longestWall(partitions, spec.Placement.Partition), nil
+	return longestWall(l.selected(spec.Placement.Partition))
 }
 
 // minutes rounds a wall time up, to Slurm's resolution.
@@ -115,13 +111,10 @@ func minutes(wall time.Duration) string {
 }
 
 // longestWall returns the longest time that all partitions of a list allow. It is empty if that is their default.
-func longestWall(partitions []partition, names string) string {
+func longestWall(partitions []partition) string {
 	var longest time.Duration
 	isDefault := true
-	for i, p := range partitions {
-		if names == "" && i > 0 || names != "" && !strings.Contains(","+names+",", ","+p.Name+",") {
-			continue
-		}
+	for _, p := range partitions {
 		isDefault = isDefault && !p.hasDefaultWall
 		if p.LongestWall > 0 && (longest == 0 || p.LongestWall < longest) {
 			longest = p.LongestWall
@@ -138,10 +131,14 @@ func longestWall(partitions []partition, names string) string {
 
 var (
 	idPattern = regexp.MustCompile(`^[0-9]+`)
-	idLine    = regexp.MustCompile(`(?m)^([0-9]+)(;\S+)?\s*$`) // "ID" or "ID;CLUSTER"
+	idLine    = regexp.MustCompile(`(?m)^[ \t]*([0-9]+)(;\S+)?\s*$`) // "ID" or "ID;CLUSTER"
+	idWords   = regexp.MustCompile(`Submitted batch job ([0-9]+)\b`)
+
+	// failed matches a refusal of sbatch, also if a script around it ends with exit code 0.
+	failed = regexp.MustCompile(`Batch job submission failed|allocation failure`)
 
 	// noAnswer are messages after which Slurm may have the job.
-	noAnswer = regexp.MustCompile(`(?i)timed out|unable to contact|zero bytes|connect|communicat|send failure|receive failure`)
+	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|send failure|receive failure`)
 
 	// notNow are messages for a job that Slurm may take later. The message for a limit on the number of jobs has the
 	// same last line as that for a job that is too large. The line before it has the name of the limit.
@@ -149,21 +146,41 @@ var (
 		`down, drained or reserved|maintenance|standby|disabled|authentication|munge`)
 )
 
-// submittedID returns the job id that sbatch printed, or nothing. A site may have a script in place of sbatch, which
-// prints more lines, such as the hours that are left of a project.
+// submittedID returns the job id in what sbatch printed, or nothing. A site may have a script in place of sbatch,
+// which ignores --parsable, or prints more lines, such as the hours that are left of a project.
 func submittedID(out string) string {
-	lines := idLine.FindAllStringSubmatch(out, -1)
-	if len(lines) == 0 {
+	out = program.WithoutColours(out)
+	return cmp.Or(lastMatch(idWords, out), lastMatch(idLine, out))
+}
+
+func lastMatch(pattern *regexp.Regexp, text string) string {
+	all := pattern.FindAllStringSubmatch(text, -1)
+	if len(all) == 0 {
 		return ""
 	}
-	return lines[len(lines)-1][1]
+	return all[len(all)-1][1]
+}
+
+// answeredID returns the job id of an answer, or nothing. A number alone on standard error is an id only after success.
+func answeredID(a program.Answer) string {
+	id := cmp.Or(submittedID(a.Out), lastMatch(idWords, a.Message))
+	if id == "" && a.Err == nil && !failed.MatchString(a.Out+a.Message) {
+		return lastMatch(idLine, strings.ReplaceAll(a.Message, "; ", "\n"))
+	}
+	return id
 }
 
 // submitError returns the meaning of an answer of sbatch. It is nil if there is a job id, also if sbatch was killed
 // after that.
 func submitError(a program.Answer) error {
-	if submittedID(a.Out) != "" {
+	if answeredID(a) != "" {
 		return nil
+	}
+
+	// A site's script may print a refusal to standard output, and may lose the exit code.
+	all := strings.Trim(a.Message+"; "+program.OneLine("sbatch", a.Out), "; ")
+	if a.IsComplete && all != "" && (a.Err != nil || failed.MatchString(all)) {
+		a.Message, a.Err = all, errors.New("sbatch: "+all)
 	}
 	return a.SubmitError(noAnswer, notNow)
 }

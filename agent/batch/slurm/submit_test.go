@@ -3,12 +3,12 @@ package slurm
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
-	"consort/shared/siteapi"
 )
 
 func TestMessagesOfSbatch(t *testing.T) {
@@ -35,7 +35,7 @@ func TestMessagesOfSbatch(t *testing.T) {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}
-	if err := submitError(program.Answer{Out: "Submitted batch job 7"}); !errors.Is(err, batch.ErrAmbiguous) {
+	if err := submitError(program.Answer{Out: "Thank you"}); !errors.Is(err, batch.ErrAmbiguous) {
 		t.Error(err)
 	}
 }
@@ -48,8 +48,11 @@ func TestSubmittedID(t *testing.T) {
 		"Project survey has 1200 h left\n7\n": "7",
 		"1200 hours left\n7;cluster\nsee https://help.site/\n": "7",
 		"":                        "",
-		"Submitted batch job 7\n": "",
-		"1200 hours left\n":       "",
+		"Submitted batch job 7\n": "7",
+		"1200\nSubmitted batch job 7 on cluster x\n":      "7",
+		"\x1b[32mSubmitted batch job \x1b[1m7\x1b[0m\r\n": "7",
+		"\x1b[1m7\x1b[0m\r\n":                             "7",
+		"1200 hours left\n":                               "",
 	} {
 		if got := submittedID(out); got != want {
 			t.Errorf("%q: id %q, want %q", out, got, want)
@@ -60,15 +63,36 @@ func TestSubmittedID(t *testing.T) {
 	}
 }
 
+// TestAnswersOfScripts: invented scripts in place of sbatch use the other stream, or lose the exit code.
+func TestAnswersOfScripts(t *testing.T) {
+	dir := replay(t, linear)
+	for script, want := range map[string]string{
+		"echo 'sbatch: Submitted batch job 7' >&2":                      "7",
+		"echo 'sbatch: warning: no time' >&2; echo '7;x' >&2":           "7",
+		"echo 'Submitted batch job 7'; exit 1":                          "7",
+		"echo 7 >&2; exit 1":                                            "refused the job: sbatch: 7",
+		`printf '\033[31mName a project\033[0m\n'; exit 1`:              "refused the job: sbatch: Name a project",
+		"echo 'sbatch: error: Batch job submission failed: Denied' >&2": "refused the job: sbatch: Batch job",
+	} {
+		writeFile(t, dir, "sbatch", "#!/bin/sh\n"+script)
+		a := program.Runner{}.Run(t.Context(), program.Command{Name: "sbatch"})
+		got := answeredID(a)
+		if err := submitError(a); err != nil {
+			got = err.Error()
+		}
+		if got != want && (want == "7" || !strings.Contains(got, want)) {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+}
+
 func TestOptions(t *testing.T) {
 	spec := batch.Spec{Name: "a-1", Job: "a", Epoch: 1, Owner: "ann|\n", Dir: "/w/50%",
-		Resources: siteapi.Resources{Nodes: 2, Tasks: 3, Cores: 4, GPUs: 1, MemoryBytes: 1<<20 + 1},
 		Placement: batch.Placement{Partition: "p", QOS: "q", Options: []string{"--constraint=avx2"}}}
-	got := options(spec, "5")
-	want := []string{"--constraint=avx2", "--partition=p", "--qos=q", "--parsable", "--no-requeue", "--export=ALL",
-		"--job-name=a-1", "--comment=Consort job a, attempt 1, for ann__", "--chdir=/w/50%",
-		"--output=/w/50%%/batch.log", "--open-mode=append", "--nodes=2", "--ntasks=3", "--cpus-per-task=4", "--mem=2M",
-		"--gpus-per-task=1", "--time=5"}
+	got := options(spec)
+	want := []string{"--propagate=NONE", "--constraint=avx2", "--partition=p", "--qos=q", "--parsable", "--no-requeue",
+		"--export=ALL", "--job-name=a-1", "--comment=Consort job a, attempt 1, for ann__", "--chdir=/w/50%",
+		"--output=/w/50%%/batch.log", "--open-mode=append"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
@@ -76,8 +100,8 @@ func TestOptions(t *testing.T) {
 
 func TestWallTimeIsRoundedUp(t *testing.T) {
 	for wall, want := range map[time.Duration]string{time.Second: "1", time.Minute: "1", 61 * time.Second: "2"} {
-		if got, err := New(Config{}).wallTime(t.Context(), batch.Spec{WallTime: wall}); got != want || err != nil {
-			t.Errorf("%v: %q, %v", wall, got, err)
+		if got := new(layout).wallTime(batch.Spec{WallTime: wall}); got != want {
+			t.Errorf("%v: %q, want %q", wall, got, want)
 		}
 	}
 }

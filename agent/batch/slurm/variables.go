@@ -13,5 +13,8 @@ var Variables = batch.Variables{
 		"SLURM_*", "SLURMD_NODENAME", "SRUN_CPUS_PER_TASK",
 		"CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL", "ZE_AFFINITY_MASK",
 	},
-	Hidden: []string{"SLURM_EXPORT_ENV", "SLURM_GET_USER_ENV", "SLURM_TIME_FORMAT", "SLURM_BITSTR_LEN", "SLURM_ARRAY_*"},
+	Hidden: []string{
+		"SLURM_EXPORT_ENV", "SLURM_GET_USER_ENV", "SLURM_TIME_FORMAT", "SLURM_BITSTR_LEN", "SLURM_ARRAY_*",
+		"SLURM_JWT", // a secret that the commands may have
+	},
 }
