@@ -87,6 +87,7 @@ func TestOneStalledCall(t *testing.T) {
 		{call: "cancel", lasts: 30 * time.Second, err: ErrUnavailable},
 		{call: "submit", lasts: 2 * time.Minute, err: ErrAmbiguous},
 		{call: "submit", lasts: 2 * time.Minute},
+		{call: "submit", lasts: 30 * time.Second, err: errors.Join(ErrBusy, ErrUnavailable)},
 	} {
 		s.slowSystem = &slowSystem{latency: 10 * time.Millisecond}
 		dir := t.TempDir()

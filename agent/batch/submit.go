@@ -163,7 +163,7 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 	}
 	t.doubtIDs((*Job).isNew) // after a crash that no query has noticed, this submit may have got their ids
 
-	isAnswered := !slices.ContainsFunc(results, func(r Result) bool { return errors.Is(r.Err, ErrAmbiguous) })
+	isAnswered := !slices.ContainsFunc(results, Result.isUnanswered)
 	calls.add(begun, isAnswered)
 	pause := max(busyPause, costFactor*calls.usual)
 	if !isAnswered { // the jobs that were not tried have met no limit
@@ -183,6 +183,11 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 	for _, s := range next[len(results):] { // the rest of a refused array
 		s.job.submitting, s.job.submitted = false, s.job.evidence.cancelled
 	}
+}
+
+// isUnanswered reports whether the submit, or a query that the adapter needs for it, had no answer.
+func (r Result) isUnanswered() bool {
+	return errors.Is(r.Err, ErrAmbiguous) || errors.Is(r.Err, ErrUnavailable)
 }
 
 // submitEach submits single jobs. It submits refused ones again, without time to save the outputs.
