@@ -84,7 +84,11 @@ func (dir folder) create() error {
 			return err
 		}
 	}
+	return dir.createMissing()
+}
 
+// createMissing creates the directories that do not exist.
+func (dir folder) createMissing() error {
 	work, name, err := jobfile.OpenWork(string(dir))
 	if err != nil {
 		return fmt.Errorf("create the attempt's folder: %w", err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -122,11 +121,13 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 // prepareAgain replaces the files of the job. A submit of the earlier process can still arrive, so its job must not
 // start meanwhile. If it has started already, the files stay, and isStarted is true.
 func (a *Attempt) prepareAgain(ctx context.Context) (isStarted bool, err error) {
-	isStarted, err = batch.HoldStart(a.dir.meta())
+	if err = a.dir.createMissing(); err == nil {
+		isStarted, err = batch.HoldStart(a.dir.meta())
+	}
 	switch {
 	case isStarted, isDiskFull(err): // after an error, the step is repeated
 		return isStarted, err
-	case err != nil && !errors.Is(err, fs.ErrNotExist): // without the folder, no wrapper starts
+	case err != nil:
 		return false, preparationFailure(err)
 	}
 

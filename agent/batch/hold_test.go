@@ -10,9 +10,6 @@ import (
 
 func TestHoldStart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "attempt", "meta")
-	if _, err := HoldStart(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("hold without the folder: %v, want %v", err, fs.ErrNotExist)
-	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
