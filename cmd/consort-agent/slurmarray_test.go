@@ -3,18 +3,27 @@ package main
 import (
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"consort/agent/agenttest"
 )
 
-// testArrays runs bursts of equal jobs. The cluster allows arrays of four.
+// burstsWithArrays counts the bursts of which some jobs went as an array.
+var burstsWithArrays atomic.Int32
+
+// testArrays runs bursts of equal jobs. The cluster allows arrays of four. A busy machine can prepare the jobs of a
+// burst so slowly that each goes alone, but not those of all bursts. Package batch tests the exact grouping.
 func (w *slurmWorld) testArrays(t *testing.T) {
+	before := burstsWithArrays.Load()
 	t.Run("members end alone", w.testMembers)
 	t.Run("killed agent", func(t *testing.T) { w.testArrayAdopted(t, "state") })
 	t.Run("killed agent without journal", func(t *testing.T) { w.testArrayAdopted(t, "other-state") })
 	t.Run("no answer", w.testArrayWithoutAnswer)
 	t.Run("too large", w.testLargeArray)
+	if burstsWithArrays.Load() == before {
+		t.Error("all jobs of all bursts were submitted alone, want arrays")
+	}
 }
 
 // newBurst returns a site whose agent will get n equal jobs by its first poll.
@@ -27,8 +36,7 @@ func (w *slurmWorld) newBurst(t *testing.T, n int, script string, rule ...string
 	return s, jobs
 }
 
-// checkArrays checks that jobs went as an array, that none was submitted again, and that nothing is left. A busy
-// machine can prepare a job too late for the array.
+// checkArrays checks that no job was submitted again, and that nothing is left.
 func (s *slurmSite) checkArrays(jobs []*slurmJob) {
 	s.t.Helper()
 	submits := map[string]bool{}
@@ -37,7 +45,10 @@ func (s *slurmSite) checkArrays(jobs []*slurmJob) {
 		submits[id] = true
 	}
 	s.t.Logf("%d jobs by %d submits", len(jobs), len(submits))
-	if n := s.calls("sbatch returned 0"); n > len(submits) || len(submits) == len(jobs) {
+	if len(submits) < len(jobs) {
+		burstsWithArrays.Add(1)
+	}
+	if n := s.calls("sbatch returned 0"); n > len(submits) {
 		s.t.Errorf("Slurm accepted %d submits for %d jobs, which belong to %v", n, len(jobs), submits)
 	}
 	eventually(s.t, "the removal of the folders of arrays", func() string {
