@@ -47,6 +47,13 @@ func (s *stalling) stall(call string) error {
 	return s.err
 }
 
+// isOver reports whether the call after the long one has begun.
+func (s *stalling) isOver() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls >= 4
+}
+
 func (s *stalling) Capacity(ctx context.Context) (Capacity, error) {
 	c, err := s.slowSystem.Capacity(ctx)
 	return c, errors.Join(err, s.stall("capacity"))
@@ -100,11 +107,19 @@ func TestOneStalledCall(t *testing.T) {
 			all.Go(func() { w.Tracker.Run(ctx) })
 
 			for range 30 { // there is always something to submit, to cancel, and to look for in the accounting
-				for _, j := range []*Job{w.follow(), w.follow()} {
+				jobs := []*Job{w.follow(), w.follow()}
+				for _, j := range jobs {
 					all.Go(func() { _ = j.Submit(ctx, func(string) {}); j.Cancel() })
 				}
-				w.follow().MarkSubmitted()
-				time.Sleep(10 * time.Second)
+				missing := w.follow()
+				missing.MarkSubmitted()
+				time.Sleep(15 * time.Second)
+				for _, j := range append(jobs, missing) {
+					j.Close()
+				}
+				if s.isOver() {
+					break
+				}
 			}
 
 			s.mu.Lock()
@@ -175,14 +190,14 @@ func TestUnreadableQueue(t *testing.T) {
 		j := w.follow()
 		w.submit(j)
 		s.setDown(fmt.Errorf("list: %w", &UnreadableError{Command: "qstat", Output: "other jobs", Supported: "version 2"}))
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		want := "the agent cannot read the output of qstat; supported: version 2"
 		if got := w.Problem(Placement{}); got != want || j.Verdict().Record.Ended {
 			t.Errorf("the problem is %q and the job %+v, want %q and no end", got, j.Verdict(), want)
 		}
 
 		j.Close()
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		if got := w.Problem(Placement{}); !strings.Contains(got, "qstat") {
 			t.Errorf("without jobs, the problem is %q, want %q", got, want)
 		}
