@@ -67,6 +67,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestSlurms ./cmd/consort/worldtest -soak
 
 soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
 	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 $(TESTRUN) go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
