@@ -129,6 +129,10 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 	if len(a.cfg.Batch.MPI) > 0 {
 		a.rt.Wrapper.MPI = a.cfg.Batch.MPI
 	}
+	if a.cfg.Batch.System == systemSlurm {
+		a.rt.Wrapper.Srun = findSrun()
+		a.rt.Wrapper.MPI = slurmLauncher(a.rt.Wrapper.Srun, a.rt.Wrapper.MPI)
+	}
 	a.batch = batch.NewTracker(batch.TrackerConfig{
 		System: system, Work: a.rt.Dir, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
 	})

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"consort/agent/agenttest"
-	"consort/agent/batch"
 	"consort/shared/testenv"
 )
 
@@ -49,7 +48,7 @@ func TestJobsCannotChangeDataAndSoftware(t *testing.T) {
 func TestTrialInSandbox(t *testing.T) {
 	testenv.Need(t, "bwrap")
 	check := NewBatchCheck(newWorld(t).cfg)
-	if out, err := check.RunTrial(t.Context(), batch.Placement{}, []string{"echo", "a"}); out != "a\n" || err != nil {
+	if out, err := check.Run(t.Context(), Trial{Command: []string{"echo", "a"}}); out != "a\n" || err != nil {
 		t.Errorf("%q, %v", out, err)
 	}
 }

@@ -138,11 +138,6 @@ func (b *BatchCheck) Run(ctx context.Context, t Trial) (output string, err error
 	return output, err
 }
 
-// RunTrial runs a command as a trial job.
-func (b *BatchCheck) RunTrial(ctx context.Context, where batch.Placement, argv []string) (string, error) {
-	return b.Run(ctx, Trial{Placement: where, Command: argv})
-}
-
 // offer submits a trial job, and cancels it if the batch system accepts it.
 func (b *BatchCheck) offer(ctx context.Context, t Trial) error {
 	return b.withTrial(ctx, t, func(rt *attempt.Runtime, lease siteapi.Lease) error {

@@ -25,10 +25,15 @@ var markLaunched = []string{"/bin/sh", "-c", `(wc -c <../meta/` + stderrFile + `
 
 // addLaunch puts modules, MPI launcher and container before the commands of a program.
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
-	launch, err := site.Setup.Launch(ctx, software.Job{
+	job := software.Job{
 		Dir: string(a.dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.lease.Resources.GPUs > 0,
 		Cache: site.Cache,
-	})
+	}
+	p.HasTasks, p.Srun = d.Run.Launcher != "", a.rt.Wrapper.Srun
+	if p.HasTasks {
+		job.MPI = a.mpi(d)
+	}
+	launch, err := site.Setup.Launch(ctx, job)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -36,21 +41,31 @@ func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition
 		return a.softwareFailure(err.Error())
 	}
 
-	if !launch.IsEmpty() || d.Run.Launcher != "" {
+	if !launch.IsEmpty() || p.HasTasks {
 		if err := a.dir.write(a.dir.metaFile(launchFile), []byte("the code has not started\n")); err != nil {
 			return preparationFailure(err)
 		}
 		p.Args = slices.Concat(markLaunched, p.Args)
 	}
-	var launcher []string
-	if d.Run.Launcher != "" {
-		launcher = slices.Concat(a.rt.Wrapper.MPI, batch.TaskCommand(a.dir.meta()))
-	}
-	p.Args = launch.Command(launcher, p.Args)
+	p.Args = launch.Command(p.Args)
 	for i, report := range p.Reports {
 		p.Reports[i] = launch.Report(report)
 	}
 	return nil
+}
+
+// mpi returns how the tasks of a code with a launcher are started.
+func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
+	r := a.lease.Resources
+	mpi := &software.MPI{
+		Launcher:   a.rt.Wrapper.MPI,
+		Task:       batch.Task{Dir: a.dir.meta(), OK: d.Run.Exit.OK},
+		SharesNode: r.TotalTasks() > max(1, r.Nodes),
+	}
+	if a.rt.Wrapper.KeepRunLimit {
+		mpi.Task.RunLimit = a.runLimit()
+	}
+	return mpi
 }
 
 // keptVariables returns the names of the variables that the definition or the agent has set.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/attempt/cause"
+	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
@@ -19,13 +20,19 @@ const (
 
 // exitMessage returns why a code has failed with an exit status.
 func (a *Attempt) exitMessage(status int, d *definition.Definition) string {
-	return a.general(cause.Exit{
-		Status:    status,
-		IsListed:  slices.Contains(d.Run.Exit.User, status) || slices.Contains(d.Run.Exit.Transient, status),
-		IsMPI:     d.Run.Launcher != "",
-		ErrorFile: a.dir.readStart(errorFile, 2*maxMessage),
-		Stderr:    a.dir.readEnd(stderrFile, a.dir.launchOffset(), maxSearched),
-	}.Message())
+	exit := cause.Exit{
+		Status:   status,
+		IsListed: slices.Contains(d.Run.Exit.User, status) || slices.Contains(d.Run.Exit.Transient, status),
+	}
+	if d.Run.Launcher != "" && batch.HasTaskFailed(a.dir.meta(), status) {
+		stderr, errors := batch.TaskFiles(status)
+		exit.ErrorFile, exit.Stderr = a.dir.readStart(errors, 2*maxMessage), a.dir.readEnd(stderr, 0, maxSearched)
+	} else {
+		exit.IsMPI = d.Run.Launcher != ""
+		exit.ErrorFile = a.dir.readStart(errorFile, 2*maxMessage)
+		exit.Stderr = a.dir.readEnd(stderrFile, a.dir.launchOffset(), maxSearched)
+	}
+	return a.general(exit.Message())
 }
 
 // general returns a message without what belongs to only this job, and with at most maxMessage bytes.

@@ -67,6 +67,7 @@ type WrapperOptions struct {
 	KeepRunLimit bool            // the wrapper ends the code at its run limit; the batch system gives it more time
 	Variables    batch.Variables // what the batch system sets for the code
 	MPI          []string        // command that starts a program once for each task; empty: there is none
+	Srun         string          // as in batch.Program
 }
 
 // Permission is the site's policy for one attempt.

@@ -51,11 +51,17 @@ func readVersions(dir string, asked []string) []siteapi.Software {
 // versionToken matches a version: a number, then numbers or words with dots in front.
 var versionToken = regexp.MustCompile(`[0-9]+(\.[0-9A-Za-z-]+)+`)
 
+// VersionIn returns the first text that looks like a version in the output of a program, or nothing.
+func VersionIn(text []byte) string {
+	token := versionToken.Find(text)
+	return string(token[:min(len(token), maxVersion)])
+}
+
 // findVersion finds the version in the output of a program: the first text that looks like one, or else the first
 // line that is not blank.
 func findVersion(text []byte) string {
-	if token := versionToken.Find(text); token != nil {
-		return string(token[:min(len(token), maxVersion)])
+	if version := VersionIn(text); version != "" {
+		return version
 	}
 	for line := range strings.Lines(strings.ToValidUTF8(string(text), string(utf8.RuneError))) {
 		if line = visibleText(line); line != "" {

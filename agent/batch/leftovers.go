@@ -37,16 +37,6 @@ func leftoversScript() string {
 	return strings.NewReplacer("@IDLE@", ticks(leftoverIdle), "@BUSY@", ticks(leftoverBusy)).Replace(leftoversText)
 }
 
-//go:embed task.sh
-var taskText string
-
-// TaskCommand returns the command to put between an MPI launcher and its program. It lets each task wait for the
-// processes that outlive it, as the wrapper in the folder dir does for the whole code.
-func TaskCommand(dir string) []string {
-	script := strings.NewReplacer("@DIR@", quote(dir), "@SIGNALS@", signalsText, "@LEFTOVERS@", leftoversScript())
-	return []string{"/bin/sh", "-c", script.Replace(taskText), "consort"}
-}
-
 // Leftovers are processes that had outlived the code, and were ended.
 type Leftovers struct {
 	Why   string   // idle, busy, or stopped: by a cancel or by the run limit

@@ -93,6 +93,8 @@ func TestLeftoversAreEnded(t *testing.T) {
 // TestTask: the launcher sees the end of a task as without the shell around it, and the task has its files and
 // variables.
 func TestTask(t *testing.T) {
+	defer func(n int) { silentSeconds = n }(silentSeconds)
+	silentSeconds = 0
 	setLeftoverTimes(t, 200*time.Millisecond, time.Minute)
 	shells(t, func(t *testing.T, shell []string) {
 		for _, c := range []struct{ script, output, end, ended string }{
@@ -104,7 +106,7 @@ kill -USR1 $PPID; while :; do :; done`, "got\n", "exit status 4", ""},
 			{`env -i sleep 600 &`, "", "exit status 0", "idle"},
 		} {
 			dir := t.TempDir()
-			args := slices.Concat(shell[1:], TaskCommand(dir)[1:], []string{"sh", "-c", c.script})
+			args := slices.Concat(shell[1:], Task{Dir: dir}.Command()[1:], []string{"sh", "-c", c.script})
 			cmd := exec.Command(shell[0], args...)
 			pmi, w, err := os.Pipe()
 			if err != nil {
@@ -133,7 +135,7 @@ func TestTasksOfMpirun(t *testing.T) {
 	setLeftoverTimes(t, 200*time.Millisecond, time.Minute)
 	a := newAttempt(t, testenv.Need(t, "sh"))
 	a.Args = slices.Concat(testenv.Need(t, "mpirun"), []string{"--allow-run-as-root", "--oversubscribe", "-n", "2"},
-		TaskCommand(a.dir), []string{"sh", "-c", `if [ "$OMPI_COMM_WORLD_RANK" = 0 ]; then sleep 600 & exit; fi
+		Task{Dir: a.dir}.Command(), []string{"sh", "-c", `if [ "$OMPI_COMM_WORLD_RANK" = 0 ]; then sleep 600 & exit; fi
 until [ -s ../task-leftovers ]; do sleep 0.05; done; echo whole`})
 	e, ended := a.run(t), ReadLeftovers(a.dir)
 	if out := a.output(t); e.Status != 0 || out != "whole\n" || ended == nil || len(ended.Names) != 1 {

@@ -4,7 +4,8 @@
 end_at_limit() {
 	pause=
 	trap 'kill "$pause" 2>/dev/null; exit 0' TERM
-	left=@SECONDS@
+	trap '' HUP USR1 USR2 XCPU
+	left=$((@SECONDS@ - spent))
 	while [ "$left" -gt 0 ]; do
 		step=10
 		[ "$left" -gt "$step" ] || step=$left
@@ -20,9 +21,6 @@ end_at_limit() {
 	wait "$pause"
 	end_code KILL
 }
-
-# end_code SIGNAL: the code leads a process group of its own, if there is the command setsid.
-end_code() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
 
 end_at_limit &
 watcher=$!

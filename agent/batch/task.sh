@@ -1,31 +1,37 @@
-# shellcheck shell=sh disable=SC2034,SC2154 # the inserted parts read and set variables
-# Runs one task of an MPI launcher, and waits for the processes that outlive it. Slurm would kill them at once.
-# The task must get its variables unchanged, so it starts before this script sets ordinary ones.
+# shellcheck shell=sh disable=SC2034,SC2154,SC2329 # the inserted parts and eval use variables and functions
+# Runs a command, and waits for the processes that outlive it. Slurm, or the end of a container, would kill them.
+# The command must get its variables unchanged, so it starts before this script sets ordinary ones.
+# The script may run in a container that has few programs. The role, mpitask.sh or init.sh, has the four steps.
 
+@ROLE@
 # The launcher may talk to the task through any open file, so a free number is needed. It first carries standard input,
 # which a background process would lose, and then marks the processes of this task.
 for consort_fd in 9 8 7 6 5 4 3 ''; do [ -e "/proc/$$/fd/$consort_fd" ] || break; done
 [ -n "$consort_fd" ] && [ -r "/proc/$$/comm" ] || exec "$@"
 
-set -- "CONSORT_TASK_MARK=${CONSORT_MARK:-}$$." "$@"
-consort_mark=$1
-! /usr/bin/env --default-signal=INT,QUIT /bin/sh -c : 2>/dev/null || set -- --default-signal=INT,QUIT "$@"
-eval "{ /usr/bin/env \"\$@\" <&$consort_fd $consort_fd</proc/$$/comm & } $consort_fd<&0"
+consort_dir=@DIR@ consort_mark=CONSORT_TASK_MARK=${CONSORT_MARK:-}$$.
+! /usr/bin/env --default-signal=INT,QUIT /bin/sh -c : 2>/dev/null || set -- /usr/bin/env --default-signal=INT,QUIT "$@"
+before_start
+consort_run() { export "${consort_mark?}" && exec "$@"; }
+eval "{ consort_run \"\$@\" <&$consort_fd $consort_fd</proc/$$/comm & } $consort_fd<&0"
 pid=$! caught='' cause=-
 
 @SIGNALS@
 trap 'forward INT' INT
 trap 'forward QUIT' QUIT
 exec </dev/null >/dev/null 2>&1 # the launcher reports signals
-await_code
 
 LC_ALL=C PATH=/usr/bin:/bin
-dir=@DIR@ mark=$consort_mark mark_fd=$consort_fd mark_file=/proc/$$/comm
+dir=$consort_dir mark=$consort_mark mark_fd=$consort_fd mark_file=/proc/$$/comm
 stderr= # other tasks may have the same
 
 @LEFTOVERS@
+after_start
+await_code
+after_end
 set -C # of many tasks, the first one reports
 ! has_leftovers || end_leftovers "$dir/task-leftovers"
+before_exit
 
 if [ "$status" -gt 128 ]; then
 	signal=$(kill -l "$status")

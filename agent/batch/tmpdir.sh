@@ -23,7 +23,8 @@ on_nodes() {
 	if [ "$nodes" -eq 1 ]; then
 		"$@"
 	elif [ -n "${SLURM_JOB_NUM_NODES:-}" ]; then
-		timeout -k 1 20 srun --quiet --job-name=tmpdir --nodes="$nodes" --ntasks="$nodes" --ntasks-per-node=1 \
+		[ -x "$srun" ] || srun=srun
+		timeout -k 1 20 "$srun" --quiet --job-name=tmpdir --nodes="$nodes" --ntasks="$nodes" --ntasks-per-node=1 \
 			--export=ALL /usr/bin/env "$@" </dev/null
 	else
 		return 1

@@ -73,6 +73,11 @@ type Program struct {
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
+
+	// HasTasks is whether Args start an MPI launcher, which runs the command of a Task.
+	HasTasks bool
+	// Srun is the path of Slurm's srun. If the node lacks it, srun must be in the batch job's PATH.
+	Srun string
 }
 
 // Variables selects environment variables by patterns for their names. A * matches any characters.
@@ -212,7 +217,8 @@ func (p Program) script(dir string) string {
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@SESSION@", p.newSession(), "@LIMIT@", p.limitScript(), "@SIGNALS@", signalsText,
+		"@SESSION@", p.newSession(), "@LIMIT@", limitScript(p.RunLimit), "@SIGNALS@", signalsText,
+		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
 		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.Args),
 	).Replace(wrapperText)
 }
@@ -247,12 +253,12 @@ func (p Program) tmpDirScript() string {
 var limitText string
 
 // limitScript returns the part of the wrapper that ends the code at its run limit. It is empty if there is none.
-func (p Program) limitScript() string {
-	if p.RunLimit == 0 {
+func limitScript(limit time.Duration) string {
+	if limit == 0 {
 		return ""
 	}
 	seconds := func(d time.Duration) string { return strconv.FormatFloat(math.Ceil(d.Seconds()), 'f', 0, 64) }
-	return strings.NewReplacer("@SECONDS@", seconds(p.RunLimit), "@GRACE@", seconds(killGrace)).Replace(limitText)
+	return strings.NewReplacer("@SECONDS@", seconds(limit), "@GRACE@", seconds(killGrace)).Replace(limitText)
 }
 
 // newSession returns the command that starts the code in a session of its own, so that all of its processes can be

@@ -21,6 +21,9 @@ pid=
 caught=
 cause=- # what ended the code, if it did not end by itself
 watcher=
+spent=0 # seconds of the run limit that are over when the code starts
+has_tasks=
+srun=@SRUN@
 
 # The batch system's id of this job. A second job of the same attempt can be distinguished by it.
 id=${SLURM_JOB_ID:-${PBS_JOBID:--}}
@@ -91,11 +94,13 @@ finish() {
 }
 
 # killed_for_memory: whether the kernel has killed a process of this job because the job used too much memory. Slurm
-# gives each job a control group of its own, which counts this.
+# gives each job a control group of its own, which counts this. Its name has the job's id, or from Slurm 26.05 its
+# SLUID: an s and 13 more characters.
 killed_for_memory() {
+	[ -n "${SLURM_JOB_ID:-}" ] || return 1
 	while IFS=: read -r _ kind group; do
 		case $group in
-		*/job_"${SLURM_JOB_ID:--}"/*) ;;
+		*/job_"$SLURM_JOB_ID"/* | */s[0-9A-F]????????????/step_batch/*) ;;
 		*) continue ;;
 		esac
 		case $kind in
@@ -117,7 +122,11 @@ command : <"$stdin" || finish 126 stdin
 command : >>"$stdout" || finish 126 stdout
 command : >>"$stderr" || finish 126 stderr
 
-@REPORTS@@VARIABLES@@SHORTEN@[ -z "$caught" ] || finish 143 signal
+# signal_group SIGNAL: the code leads a process group of its own, if there is the command setsid.
+signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
+end_code() { signal_group "$1"; }
+
+@REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
 @SESSION@env -i --@ENVIRONMENT@ "$mark" "$@"@COMMAND@ <"$stdin" >>"$stdout" 2>>"$stderr" 9<"$dir/started" &
@@ -125,6 +134,7 @@ pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
 await_code
+[ -z "$has_tasks" ] || read_task_status
 
 in_time=yes
 [ ! -e "$dir/limit" ] || in_time=

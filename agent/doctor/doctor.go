@@ -44,8 +44,6 @@ type Batch interface {
 	Capabilities(ctx context.Context, where batch.Placement) (siteapi.Capabilities, error)
 	// Run runs a trial job, and returns its standard output. See attempt.RunTrial for its errors.
 	Run(ctx context.Context, t agent.Trial) (output string, err error)
-	// RunTrial runs a command as a trial job.
-	RunTrial(ctx context.Context, where batch.Placement, argv []string) (output string, err error)
 }
 
 // Config has what to check.

@@ -43,10 +43,6 @@ func (q queue) Run(_ context.Context, job agent.Trial) (string, error) {
 	return q.output, q.err
 }
 
-func (q queue) RunTrial(ctx context.Context, where batch.Placement, argv []string) (string, error) {
-	return q.Run(ctx, agent.Trial{Placement: where, Command: argv})
-}
-
 // TestTrialOfEachPlacement: a wrong rule is named, and does not prevent the other checks.
 func TestTrialOfEachPlacement(t *testing.T) {
 	site := agent.Config{Policy: filepath.Join(t.TempDir(), "policy.toml")}

@@ -6,12 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"consort/agent"
+	"consort/agent/attempt"
 	"consort/agent/batch"
 	"consort/agent/policy"
-	"consort/agent/software"
-	"consort/shared/definition"
 )
 
 // checkSoftware runs a trial job for each software that needs more than variables. It also does so if this
@@ -27,7 +27,8 @@ func checkSoftware(ctx context.Context, cfg Config, site agent.Config, where bat
 		}
 		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
 		result := ok("software "+name, "a trial job got it")
-		if err := trySoftware(trial, cfg.Batch(site), where, p, name); err != nil {
+		job := agent.Trial{Placement: where, Policy: p, Software: name}
+		if _, err := TrySoftware(trial, cfg.Batch(site), job); err != nil {
 			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/software.md")
 		}
 		cancel()
@@ -41,28 +42,43 @@ func isNoFolder(path string) bool {
 	return err != nil || !info.IsDir()
 }
 
-// pathScript fails if one of its arguments is no folder.
-const pathScript = `for dir do [ -d "$dir" ] || { echo "the folder $dir of path is missing" >&2; exit 1; }; done`
+// softwareScript prints the loaded modules in one line, and then all that a command prints. Its arguments are folders
+// that must exist, then --, then the command, which may be empty.
+const softwareScript = `while [ "$1" != -- ]; do
+	[ -d "$1" ] || { echo "the folder $1 of path is missing" >&2; exit 1; }
+	shift
+done
+shift
+output=$("$@" 2>&1) || { status=$?; printf '%s\n' "$output" >&2; exit "$status"; }
+printf '%s\n' "$LOADEDMODULES" "$output"`
 
-func trySoftware(ctx context.Context, system Batch, where batch.Placement, p *policy.Policy, name string) error {
-	setup, err := software.Choose(p, []definition.Software{{Name: name}})
-	if err != nil {
-		return err
-	}
-	for _, data := range p.Data {
+// AskVersion returns a command for TrySoftware that prints what "PROGRAM --version" does, if that works.
+func AskVersion(program string) []string {
+	const script = `! command -v timeout >/dev/null || limit="timeout -s KILL 20"
+! output=$($limit "$0" --version 2>&1) || printf '%s\n' "$output"`
+	return []string{"/bin/sh", "-c", script, program}
+}
+
+// Found is what a trial job has found out about a software.
+type Found struct {
+	Modules string // the variable LOADEDMODULES
+	Version string // in the output of the trial's command; may be empty
+}
+
+// TrySoftware runs a trial job with a software. The trial needs a policy, but no command.
+func TrySoftware(ctx context.Context, system Batch, t agent.Trial) (Found, error) {
+	p := *t.Policy
+	s := p.Software[t.Software]
+	for _, data := range p.Data { // a container must be able to mount them
 		if dir, err := filepath.EvalSymlinks(data.Path); err == nil {
-			setup.Mount([]string{dir})
+			s.Bind = append(slices.Clip(s.Bind), dir)
 		}
 	}
-	job := software.Job{Dir: ".."} // the trial runs in its folder work
-	for variable, value := range p.Variables(name) {
-		job.Env = append(job.Env, variable+"="+value)
-	}
-	launch, err := setup.Launch(ctx, job)
-	if err != nil {
-		return err
-	}
-	check := append([]string{"/bin/sh", "-c", pathScript, "consort"}, p.Software[name].Path...)
-	_, err = system.RunTrial(ctx, where, slices.Concat([]string{"env"}, job.Env, launch.Command(nil, check)))
-	return err
+	p.Software = map[string]policy.Software{t.Software: s}
+
+	t.Policy = &p
+	t.Command = slices.Concat([]string{"/bin/sh", "-c", softwareScript, "consort"}, s.Path, []string{"--"}, t.Command)
+	output, err := system.Run(ctx, t)
+	modules, output, _ := strings.Cut(output, "\n")
+	return Found{Modules: modules, Version: attempt.VersionIn([]byte(output))}, err
 }

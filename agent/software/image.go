@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,26 +19,38 @@ import (
 	"consort/agent/policy"
 )
 
-// readBundle checks the folder that "umoci unpack" has made, and returns the variables of its image.
-func readBundle(c policy.Software) ([]string, error) {
+const notABundle = `the image must be a folder from "umoci unpack": %w`
+
+// bundleDigests returns the digests that umoci has recorded: from an index, if there is one, to the manifest.
+func bundleDigests(dir string) (digests []string, err error) {
 	var origin struct {
 		From struct {
-			Walk []struct{ Digest string } `json:"descriptor_walk"` // from an index, if there is one, to the manifest
+			Walk []struct{ Digest string } `json:"descriptor_walk"`
 		} `json:"from_descriptor_path"`
 	}
-	var config struct{ Process struct{ Env []string } }
-	err := readJSON(filepath.Join(c.From, "umoci.json"), &origin)
-	if err == nil {
-		err = readJSON(filepath.Join(c.From, "config.json"), &config)
+	if err := readJSON(filepath.Join(dir, "umoci.json"), &origin); err != nil {
+		return nil, fmt.Errorf(notABundle, err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf(`the image must be a folder from "umoci unpack": %w`, err)
-	}
-
-	var digests []string
 	for _, step := range origin.From.Walk {
 		digests = append(digests, step.Digest)
 	}
+	if len(digests) == 0 {
+		return nil, fmt.Errorf(notABundle, errors.New("umoci.json has no digest"))
+	}
+	return digests, nil
+}
+
+// readBundle checks the folder that "umoci unpack" has made, and returns the variables of its image.
+func readBundle(c policy.Software) ([]string, error) {
+	digests, err := bundleDigests(c.From)
+	if err != nil {
+		return nil, err
+	}
+	var config struct{ Process struct{ Env []string } }
+	if err := readJSON(filepath.Join(c.From, "config.json"), &config); err != nil {
+		return nil, fmt.Errorf(notABundle, err)
+	}
+
 	if !slices.Contains(digests, c.Image) {
 		return nil, notPinned(c, strings.Join(digests, " or "))
 	}
@@ -67,6 +80,11 @@ func recheckFile(c policy.Software, read *unix.Stat_t) []string {
 	return recheck(c, isPinned, fmt.Sprint(read.Size, read.Mtim.Sec))
 }
 
+// recheckFolder notices only that the folder was replaced, or that its own entries have changed.
+func recheckFolder(c policy.Software, read *unix.Stat_t) []string {
+	return recheck(c, `[ "$(command -p stat -Lc %Y "$1")" = "$3" ]`, fmt.Sprint(read.Mtim.Sec))
+}
+
 func notPinned(c policy.Software, digest string) error {
 	return fmt.Errorf("the image %s has the digest %s, but the policy pins %s", c.From, digest, c.Image)
 }
@@ -85,44 +103,111 @@ func checkMountPoints(c policy.Software) error {
 	return nil
 }
 
-// An image file has gigabytes, so each version of it is read once.
+// An image has gigabytes, so each version of it is read once.
 var (
-	hashing     singleflight.Group
-	fileDigests sync.Map
+	hashing      singleflight.Group
+	knownDigests sync.Map
 )
 
-// checkImageFile compares the SHA-256 of a file with the pinned digest. It returns the check for the compute node.
-func checkImageFile(ctx context.Context, c policy.Software) ([]string, error) {
-	var info unix.Stat_t
-	if err := unix.Stat(c.From, &info); err != nil {
-		return nil, fmt.Errorf("the image %s: %w", c.From, err)
+// checkImageFiles compares the digest of an image of Apptainer with the pinned one. It returns the check for the
+// compute node.
+func checkImageFiles(ctx context.Context, c policy.Software) ([]string, error) {
+	digest, info, err := digestOf(ctx, c.From)
+	switch {
+	case err != nil:
+		return nil, err
+	case digest != c.Image:
+		return nil, notPinned(c, digest)
+	case isFolder(info):
+		return recheckFolder(c, info), nil
 	}
-	version := fmt.Sprint(c.From, " ", info.Ino, info.Size, info.Ctim)
-	select {
-	case r := <-hashing.DoChan(version, func() (any, error) { return fileDigest(c.From, version) }):
-		if r.Err == nil && r.Val != c.Image {
-			return nil, notPinned(c, r.Val.(string))
+	return recheckFile(c, info), nil
+}
+
+func isFolder(info *unix.Stat_t) bool { return info.Mode&unix.S_IFMT == unix.S_IFDIR }
+
+// digestOf returns the digest of a file or folder, and its state before it was read.
+func digestOf(ctx context.Context, path string) (string, *unix.Stat_t, error) {
+	info := new(unix.Stat_t)
+	if err := unix.Stat(path, info); err != nil {
+		return "", nil, fmt.Errorf("the image %s: %w", path, err)
+	}
+	version := fmt.Sprint(path, " ", info.Ino, info.Size, info.Ctim)
+	if known, ok := knownDigests.Load(version); ok {
+		return known.(string), info, nil
+	}
+
+	result := hashing.DoChan(version, func() (any, error) {
+		write := writeFile
+		if isFolder(info) {
+			write = writeFolder
 		}
-		return recheckFile(c, &info), r.Err
+		h := sha256.New()
+		if err := write(h, path); err != nil {
+			return "", fmt.Errorf("read the image %s: %w", path, err)
+		}
+		digest := fmt.Sprintf("sha256:%x", h.Sum(nil))
+		knownDigests.Store(version, digest)
+		return digest, nil
+	})
+	select {
+	case r := <-result:
+		return r.Val.(string), info, r.Err
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return "", nil, context.Cause(ctx)
 	}
 }
 
-func fileDigest(path, version string) (string, error) {
-	if known, ok := fileDigests.Load(version); ok {
-		return known.(string), nil
-	}
+func writeFile(w io.Writer, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", err
+	_, err = io.Copy(w, f)
+	return err
+}
+
+// writeFolder writes the names, kinds and contents of all that is in a folder. Policies store the digest of this, so
+// the format must never change. Times and owners are left out, so that a copy has the same digest. If every account may
+// read the folder, private files such as /etc/shadow count only by their names, so that every account gets one result.
+func writeFolder(w io.Writer, dir string) error {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
 	}
-	digest := fmt.Sprintf("sha256:%x", h.Sum(nil))
-	fileDigests.Store(version, digest)
-	return digest, nil
+	isPublicImage := false
+	return filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if info == nil {
+			return err
+		}
+		isPublic := info.Mode()&0o004 != 0 && (!info.IsDir() || info.Mode()&0o001 != 0)
+		isPublicImage = isPublicImage || path == dir && isPublic
+		fmt.Fprintf(w, "%s\x00", strings.TrimPrefix(path, dir))
+		if isPublic || !isPublicImage {
+			return errors.Join(err, writeEntry(w, path, info))
+		}
+		fmt.Fprint(w, "private\x00")
+		if info.IsDir() {
+			return fs.SkipDir
+		}
+		return nil
+	})
+}
+
+func writeEntry(w io.Writer, path string, info fs.FileInfo) error {
+	switch mode := info.Mode(); {
+	case mode.IsRegular():
+		fmt.Fprintf(w, "file %t %d\x00", mode&0o100 != 0, info.Size())
+		return writeFile(w, path)
+	case mode&fs.ModeSymlink != 0:
+		target, err := os.Readlink(path)
+		fmt.Fprintf(w, "link %s\x00", target)
+		return err
+	case mode.IsDir():
+		fmt.Fprint(w, "folder\x00")
+	default:
+		fmt.Fprint(w, "special\x00")
+	}
+	return nil
 }

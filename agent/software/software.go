@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/shared/definition"
 )
@@ -71,27 +72,39 @@ func (s *Setup) Mount(dirs []string) { s.container.Bind = slices.Concat(s.contai
 
 // Job is what modules and containers must know about a job.
 type Job struct {
-	Dir  string   // has the folders work and tmp
+	Dir  string   // has the folders meta, work and tmp
 	Env  []string // of the code, as NAME=value
 	Keep []string // names of variables that modules and conda must not change, in addition to CONSORT_*
 	GPUs bool
+	MPI  *MPI // nil: the code has no launcher
 
 	Cache policy.Cache // the job's cache folder; a container mounts it on CacheMount
 }
 
-// Launch has the commands that come before that of a code. Each ends by starting its last arguments. An MPI launcher
-// belongs between them: it may come from a module, and each task has a container of its own.
+// MPI is how the tasks of a job are started.
+type MPI struct {
+	Launcher   []string
+	Task       batch.Task
+	SharesNode bool // a node may have several tasks
+}
+
+// Launch has the commands that come before that of a code. Each ends by starting its last arguments.
 type Launch struct {
 	Activate []string // loads modules and conda environments
 	Enter    []string // starts the container
+	// tasks replaces Enter for a code with a launcher. The launcher may come from a module, and starts the containers.
+	tasks []string
 }
 
-// IsEmpty reports whether the code starts directly.
+// IsEmpty reports whether the code needs neither modules, nor conda, nor a container.
 func (l Launch) IsEmpty() bool { return len(l.Activate)+len(l.Enter) == 0 }
 
-// Command returns the whole command line. launcher may be empty.
-func (l Launch) Command(launcher, argv []string) []string {
-	return slices.Concat(l.Activate, launcher, l.Enter, argv)
+// Command returns the whole command line.
+func (l Launch) Command(argv []string) []string {
+	if l.tasks != nil {
+		return slices.Concat(l.Activate, l.tasks, argv)
+	}
+	return slices.Concat(l.Activate, l.Enter, argv)
 }
 
 // Report is Command for a program that prints a version. Only its own messages are kept, because those of modules and
@@ -107,10 +120,22 @@ func (l Launch) Report(argv []string) []string {
 // Launch returns the commands for a job. It fails if the image is not the pinned one.
 func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
 	l.Activate = s.activate(job.Keep)
-	if s.container.Container != "" {
-		l.Enter, err = enter(ctx, s.container, job)
+	if s.container.Container == "" {
+		if job.MPI != nil {
+			l.tasks = slices.Concat(job.MPI.Launcher, job.MPI.Task.Command())
+		}
+		return l, nil
 	}
-	return l, err
+
+	c, err := openContainer(ctx, s.container, job)
+	if err != nil {
+		return l, err
+	}
+	l.Enter = c.enter(false)
+	if job.MPI != nil {
+		l.tasks = slices.Concat(job.MPI.Launcher, c.enterTask())
+	}
+	return l, nil
 }
 
 //go:embed activate.bash

@@ -2,13 +2,16 @@ package software
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"consort/agent/policy"
@@ -24,35 +27,83 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-// TestUntriedRuntimes checks only the command lines. Package worldtest runs Charliecloud.
-func TestUntriedRuntimes(t *testing.T) {
-	sif, digest := filepath.Join(t.TempDir(), "a.sif"), fmt.Sprintf("sha256:%x", sha256.Sum256([]byte("image")))
-	write(t, sif, "image")
-	job := Job{Dir: "/w/j", Env: []string{"HOME=/w/j/home", "PATH=/bin", "A=1,'2"}, GPUs: true}
-	inner := []string{"/bin/sh", "-c", setVariables, "/opt/bin:", "HOME=/consort/home", "A=1,'2", "TMPDIR=/tmp", "--", "code"}
-	for _, c := range []struct{ runtime, from, want string }{
-		{policy.Apptainer, sif, "apptainer exec --no-eval --no-mount=home,cwd,tmp --pwd=/consort/work --nv " +
-			"--bind=/w/j:/consort --bind=/w/j/tmp:/tmp --bind=/data:/data:ro --more " + sif},
-		{policy.Podman, "images.example/a", "podman run --rm --interactive --pull=never --cgroups=disabled --userns=keep-id " +
-			"--pid=host --ipc=host --network=host --env-host --entrypoint= --workdir=/consort/work --device=nvidia.com/gpu=all " +
-			"--volume=/w/j:/consort --volume=/w/j/tmp:/tmp --volume=/data:/data:ro --more images.example/a@" + digest},
-	} {
-		setup := Setup{container: policy.Software{
-			Container: c.runtime, From: c.from, Image: digest, Path: []string{"/opt/bin"}, Options: []string{"--more"},
-		}}
-		setup.Mount([]string{"/data"})
-		launch, err := setup.Launch(t.Context(), job)
-		check, _ := checkImageFile(t.Context(), setup.container) // Podman has no file, and no check
-		want := slices.Concat([]string{"srun"}, check, asAccount(), strings.Fields(c.want), inner)
-		if got := launch.Command([]string{"srun"}, []string{"code"}); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%v\n got %q\nwant %q", err, got, want)
+// TestFolderDigest: the digest of a folder follows its contents, and not its place, times or private files.
+func TestFolderDigest(t *testing.T) {
+	digest := func(change func(dir string) error) string {
+		t.Helper()
+		dir := filepath.Join(t.TempDir(), "image")
+		err := os.CopyFS(dir, fstest.MapFS{"bin/a": {Data: []byte("a")}, "etc/shadow": {Data: []byte("secret")}})
+		for name, mode := range map[string]fs.FileMode{
+			"": 0o755, "bin": 0o755, "bin/a": 0o644, "etc": 0o755, "etc/shadow": 0o600,
+		} {
+			err = errors.Join(err, os.Chmod(filepath.Join(dir, name), mode))
 		}
+		s := policy.Software{From: dir}
+		if err := errors.Join(err, os.Symlink("a", dir+"/bin/b"), change(dir), Pin(t.Context(), &s)); err != nil {
+			t.Fatal(err)
+		}
+		return s.Image
 	}
 
-	write(t, sif, "another image")
-	_, err := checkImageFile(t.Context(), policy.Software{From: sif, Image: digest})
-	if !strings.Contains(fmt.Sprint(err), "pins") {
-		t.Errorf("a replaced file: %v", err)
+	const stored = "sha256:fdfd8090cd7061b43d9387b5ed3901ee69f2a949bd861d7421fdbf857f8d901a" // as in policies
+	for name, c := range map[string]struct {
+		change func(dir string) error
+		isSame bool
+	}{
+		"copy":         {func(string) error { return nil }, true},
+		"time":         {func(d string) error { return os.Chtimes(d+"/bin/a", time.Time{}, time.Unix(1, 0)) }, true},
+		"private file": {func(d string) error { return os.Chmod(d+"/etc/shadow", 0) }, true},
+		"content":      {func(d string) error { return os.WriteFile(d+"/bin/a", []byte("b"), 0) }, false},
+		"executable":   {func(d string) error { return os.Chmod(d+"/bin/a", 0o755) }, false},
+		"name":         {func(d string) error { return os.Rename(d+"/bin/b", d+"/bin/c") }, false},
+	} {
+		if got := digest(c.change); (got == stored) != c.isSame {
+			t.Errorf("%s: the digest is %s; want equal to %s: %t", name, got, stored, c.isSame)
+		}
+	}
+}
+
+// TestKindOfGPU checks only the options of the runtimes, because no test machine has a GPU.
+func TestKindOfGPU(t *testing.T) {
+	for devices, want := range map[string][2]string{
+		"nvidiactl":     {" --nv ", " --device=nvidia.com/gpu=all "},
+		"kfd nvidiactl": {" --nv ", " --device=nvidia.com/gpu=all "},
+		"kfd":           {" --rocm ", "/kfd --device=/dev/dri "},
+	} {
+		dir := t.TempDir()
+		for name := range strings.FieldsSeq(devices) {
+			write(t, dir+"/"+name, "")
+		}
+		node := strings.NewReplacer("/dev/kfd", dir+"/kfd", "/dev/nvidiactl", dir+"/nvidiactl",
+			"command -v apptainer", "echo echo", "exec podman", "exec echo")
+		for i, command := range [][]string{
+			{"-c", node.Replace(apptainerScript), "consort", "true", "false", "image"},
+			{"-c", node.Replace(podmanScript), "consort", "true", dir, dir, "image"},
+		} {
+			if out, err := exec.Command("sh", command...).Output(); err != nil || !strings.Contains(string(out), want[i]) {
+				t.Errorf("with the devices %s: %s, %v; want %q", devices, out, err, want[i])
+			}
+		}
+	}
+}
+
+func TestNamedVersion(t *testing.T) {
+	prefix := t.TempDir()
+	write(t, prefix+"/conda-meta/sky-data-1-0.json", `{"name": "sky-data", "version": "1"}`)
+	write(t, prefix+"/conda-meta/sky-7.1-0.json", `{"name": "sky", "version": "7.1"}`)
+	for _, c := range []struct {
+		s    policy.Software
+		want string
+	}{
+		{policy.Software{Conda: prefix, Modules: []string{"cuda/12"}}, "7.1"},
+		{policy.Software{Modules: []string{"gcc/12", "apps/Sky/2.1", "cuda/12"}}, "2.1"},
+		{policy.Software{Modules: []string{"gcc/12", "other/4"}}, "4"},
+		{policy.Software{Modules: []string{"apps/sky"}}, ""},
+		{policy.Software{Modules: []string{"apptainer/1.4"}, Container: policy.Apptainer}, ""},
+	} {
+		if got := NamedVersion("sky", c.s); got != c.want {
+			t.Errorf("%+v: got %q, want %q", c.s, got, c.want)
+		}
 	}
 }
 
@@ -65,9 +116,9 @@ func TestImageReplacedInQueue(t *testing.T) {
 	write(t, dir+"/config.json", "{}")
 	origin := `{"from_descriptor_path": {"descriptor_walk": [{"digest": "` + digest + `"}]}}`
 
-	for _, c := range []struct{ runtime, program, from, file, pinned string }{
-		{policy.Charliecloud, "ch-run", dir, dir + "/umoci.json", origin},
-		{policy.Apptainer, "apptainer", dir + "/a.sif", dir + "/a.sif", "image"},
+	for _, c := range []struct{ runtime, from, file, pinned string }{
+		{policy.Charliecloud, dir, dir + "/umoci.json", origin},
+		{policy.Apptainer, dir + "/a.sif", dir + "/a.sif", "image"},
 	} {
 		write(t, c.file, c.pinned)
 		setup := Setup{container: policy.Software{Container: c.runtime, From: c.from, Image: digest}}
@@ -75,7 +126,7 @@ func TestImageReplacedInQueue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		argv := append(launch.Enter[:slices.Index(launch.Enter, c.program)], "echo", "started")
+		argv := append(launch.Enter[:slices.Index(launch.Enter, "/usr/bin/env")], "echo", "started")
 		want := func(text string, starts bool) {
 			t.Helper()
 			out, err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).CombinedOutput()
@@ -91,6 +142,9 @@ func TestImageReplacedInQueue(t *testing.T) {
 		want("started", true)
 		write(t, c.file, "another image")
 		want("was replaced", false)
+		if _, err := setup.Launch(t.Context(), Job{Dir: dir}); err == nil {
+			t.Errorf("%s: the agent accepts the replaced image", c.runtime)
+		}
 	}
 }
 

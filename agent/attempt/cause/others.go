@@ -22,6 +22,7 @@ type parts struct {
 var ofOthers = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`srun: `, `slurmstepd[\w.-]*: `, `\[\d{4}-[\d:.T-]+\] error: +(?:\*\*\* |execve|Detected \d+ oom)`, // Slurm
 	`(?:INFO:    |FATAL:   |VERBOSE: )\S`,                                              // Apptainer
+	`time="[^"]+" level=\w+ msg=`,                                                      // Podman
 	`ch-run\[\d+\]: `,                                                                  // Charliecloud
 	`\[[\w.-]+:\d{5,}\] `, `(?:mpirun|mpiexec|prterun): `, `\d+ total process(?:es)? `, // Open MPI
 	`\[(?:mpiexec|proxy:[\d:]+)@`, `(?:Abort\(\d+\) on node .*)?application called MPI_Abort`, // MPICH

@@ -1,0 +1,72 @@
+package batch
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// oneAfterAnother is a launcher of two tasks. Like srun, it reports the highest status.
+const oneAfterAnother = `RANK=0 "$@"; first=$?; RANK=1 "$@"; second=$?; exit $((first > second ? first : second))`
+
+// TestStatusOfTasks: a job ends as the task that has failed first by itself, and has the words of such a task.
+func TestStatusOfTasks(t *testing.T) {
+	const awaitTraps = `until [ "/proc/$PPID/fd/1" -ef /dev/null ]; do sleep 0.01; done; `
+	shells(t, func(t *testing.T, shell []string) {
+		for _, c := range []struct {
+			first, second string
+			status        int
+			words         string
+		}{
+			{"echo first >&2; exit 3", "echo second >&2; exit 9", 3, "first\n"},
+			{"echo first >&2; exit 3", "echo second >&2; exit 3", 3, "first\n"},
+			{"exit 3", "echo second >&2; exit 3", 3, "second\n"},
+			{awaitTraps + "trap 'echo first >&2; exit 9' TERM; kill $PPID; while :; do sleep 0.01; done",
+				"echo second >&2; exit 3", 3, "second\n"},
+			{"exit 4", "echo second >&2", 4, ""},
+		} {
+			t.Run(c.first, func(t *testing.T) {
+				t.Parallel()
+				a := newAttempt(t, shell)
+				a.HasTasks = true
+				a.Args = slices.Concat([]string{"sh", "-c", oneAfterAnother, "launcher"}, shell,
+					Task{Dir: a.dir, OK: []int{0, 4}}.Command()[1:],
+					[]string{"sh", "-c", `if [ "$RANK" = 0 ]; then ` + c.first + "; else " + c.second + "; fi"})
+				status := a.run(t).Status
+				name, _ := TaskFiles(status)
+				words, _ := os.ReadFile(filepath.Join(a.dir, name))
+				if status != c.status || string(words) != c.words || HasTaskFailed(a.dir, status) != (c.words != "") {
+					t.Errorf("status %d with %q, want %d with %q", status, words, c.status, c.words)
+				}
+			})
+		}
+	})
+}
+
+// TestControlGroups has invented files. The names of version 2 follow the source of Slurm 26.05.
+func TestControlGroups(t *testing.T) {
+	const scope, task = "/system.slice/slurmstepd.scope/", "/step_batch/user/task_0"
+	function := regexp.MustCompile(`(?ms)^killed_for_memory\(\).*?^}`).FindString(wrapperText)
+	for group, want := range map[string]bool{
+		scope + "job_17" + task: true, scope + "s5K1KKYAYG5D00" + task: true,
+		scope + "job_18" + task: false, "/system.slice/sshd.service": false,
+	} {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, fstest.MapFS{
+			"self": {Data: []byte("0::" + group + "\n")}, group[1:] + "/memory.events": {Data: []byte("oom 1\noom_kill 1\n")},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		script := strings.NewReplacer("/proc/self/cgroup", "self", "/sys/fs/cgroup", ".").Replace(function)
+		cmd := exec.Command("sh", "-c", script+"\nkilled_for_memory")
+		cmd.Dir, cmd.Env = dir, []string{"SLURM_JOB_ID=17"}
+		if got := cmd.Run() == nil; got != want {
+			t.Errorf("in %s, the kill counts for job 17: %t, want %t", group, got, want)
+		}
+	}
+}
