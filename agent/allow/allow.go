@@ -1,5 +1,5 @@
 // Package allow helps an administrator to allow a job definition: it fetches the definition, computes its digest here,
-// shows everything that would run, and adds a rule to the policy.
+// shows everything that would run, and adds a rule to the policy. It also adds the tables of software.
 package allow
 
 import (
@@ -125,11 +125,16 @@ func Check(path, rule string) error {
 // Add appends a rule to the policy at path. The rest of the file does not change. It fails with ErrNotOwner if this
 // account may not change the file.
 func Add(path, rule string) error {
+	return change(path, func(path string) ([]byte, error) { return extend(path, rule) })
+}
+
+// change replaces the policy at path by the text that edit makes of it.
+func change(path string, edit func(path string) ([]byte, error)) error {
 	path, err := filepath.EvalSymlinks(path) // a link must remain one
 	if err != nil {
 		return fmt.Errorf("find the policy: %w", err)
 	}
-	text, err := extend(path, rule)
+	text, err := edit(path)
 	if err != nil {
 		return err
 	}
@@ -159,18 +164,24 @@ func replace(path string, text []byte, before fs.FileInfo) error {
 	return nil
 }
 
-// extend returns the text of the policy at path with the rule at its end. Both texts must be valid.
-func extend(path, rule string) ([]byte, error) {
-	before, err := policy.Load(path)
+// read returns the policy at path, and its text with a line feed at the end.
+func read(path string) (*policy.Policy, []byte, error) {
+	p, err := policy.Load(path)
 	if err != nil {
-		return nil, fmt.Errorf("correct the policy first: %w", err)
+		return nil, nil, fmt.Errorf("correct the policy first: %w", err)
 	}
 	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
 	if len(text) > 0 && text[len(text)-1] != '\n' {
 		text = append(text, '\n')
+	}
+	return p, text, err
+}
+
+// extend returns the text of the policy at path with the rule at its end. Both texts must be valid.
+func extend(path, rule string) ([]byte, error) {
+	before, text, err := read(path)
+	if err != nil {
+		return nil, err
 	}
 	text = append(append(text, '\n'), rule...)
 

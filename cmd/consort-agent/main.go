@@ -80,8 +80,8 @@ The next start collects their results.`,
 		PersistentPreRunE: flagvalue.ExpandHome,
 	}
 	cmd.SetVersionTemplate("consort-agent {{.Version}}\n")
-	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), runCommand(), statusCommand(), drainCommand(),
-		resumeCommand(), moveCommand(), versionCommand())
+	cmd.AddCommand(enrolCommand(), doctorCommand(), allowCommand(), softwareCommand(), runCommand(), statusCommand(),
+		drainCommand(), resumeCommand(), moveCommand(), versionCommand())
 	return cmd
 }
 
