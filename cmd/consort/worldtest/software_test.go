@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -175,14 +176,17 @@ func (u *user) provideSky(s policy.Software, data ...policy.Data) {
 	writePolicy(u, filepath.Join(u.dir, "agent", "policy.toml"), p)
 }
 
-// doctorOfSky returns the result of the last check, which is that of the software.
+// doctorOfSky returns the result of the check of the software.
 func (u *user) doctorOfSky() doctor.Result {
 	all := doctor.Run(u.Context(), doctor.Config{
 		ConfigFile: filepath.Join(u.dir, "agent", "agent.toml"), Version: "test", TrialTimeout: waitLimit,
 		Batch: func(c agent.Config) doctor.Batch { return agent.NewBatchCheck(c) },
 	})
-	u.wantParts(all[len(all)-1].Check, "software sky")
-	return all[len(all)-1]
+	i := slices.IndexFunc(all, func(r doctor.Result) bool { return r.Check == "software sky" })
+	if i < 0 {
+		u.Fatalf("doctor has not checked the software sky: %+v", all)
+	}
+	return all[i]
 }
 
 func (u *user) wantReport(job userapi.Ref, task int, parts ...string) {
