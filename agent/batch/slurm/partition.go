@@ -189,7 +189,7 @@ func (p *partition) addNodes(g nodeGroup, c configuration, s Settings) {
 	}
 	p.threads = lowest(p.threads, threads)
 	_, gpuType := splitGPUsOption(s.GPUsOption)
-	kind := siteapi.NodeKind{Count: g.count, Cores: cores, GPUs: countGPUs(g.gres, gpuType)}
+	kind := siteapi.NodeKind{Cores: cores, GPUs: countGPUs(g.gres, gpuType)}
 	p.GPUs += g.count * kind.GPUs
 	kind.GPUs = min(kind.GPUs, cmp.Or(most.number("gres/gpu"), kind.GPUs))
 	if p.hasMemory {
@@ -202,17 +202,9 @@ func (p *partition) addNodes(g nodeGroup, c configuration, s Settings) {
 	p.Cores += g.count * cores
 	p.NodeCores, p.NodeGPUs = max(p.NodeCores, cores), max(p.NodeGPUs, kind.GPUs)
 	p.NodeMemory = max(p.NodeMemory, kind.MemoryBytes)
-	p.addKind(kind)
-}
-
-func (p *partition) addKind(kind siteapi.NodeKind) {
-	for i, k := range p.Kinds {
-		if k.Count = kind.Count; k == kind {
-			p.Kinds[i].Count += kind.Count
-			return
-		}
+	for range g.count {
+		p.CountNode(kind.Cores, kind.GPUs, kind.MemoryBytes)
 	}
-	p.Kinds = append(p.Kinds, kind)
 }
 
 // usable returns the CPUs and MiB that a node does not reserve for its system, and the CPUs of one physical core. If
