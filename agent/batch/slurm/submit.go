@@ -138,7 +138,8 @@ var (
 	failed = regexp.MustCompile(`Batch job submission failed|allocation failure`)
 
 	// noAnswer are messages after which Slurm may have the job.
-	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|send failure|receive failure`)
+	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|` +
+		`send failure|receive failure`)
 
 	// notNow are messages for a job that Slurm may take later. The message for a limit on the number of jobs has the
 	// same last line as that for a job that is too large. The line before it has the name of the limit.

@@ -120,7 +120,8 @@ func (r *slurmRun) addAfter(t *testing.T, name, table, line string) {
 	writeFile(t, r.file(name), strings.ReplaceAll(string(text), table, table+line+"\n"))
 }
 
-var advicePattern = regexp.MustCompile("add the line `(.*?)` to the (?:table )?(\\[\\S+\\]) (?:of|rule in) (\\w+\\.toml)")
+var advicePattern = regexp.MustCompile(
+	"add the line `(.*?)` to the (?:table )?(\\[\\S+\\]) (?:of|rule in) (\\w+\\.toml)")
 
 // followDoctor adds the lines that doctor prints, until it finds no problem with Slurm or a trial job.
 func (r *slurmRun) followDoctor(t *testing.T) {

@@ -133,7 +133,8 @@ func addCluster(t *testing.T, r *slurmRun) {
 // removeConfiguration leaves the commands only the address of the controller. Without a configuration, they look for
 // munge in its usual place. So they get a folder /run of their own, with a link to the munge of the cluster.
 func removeConfiguration(_ *testing.T, r *slurmRun) {
-	const script = `mount -t tmpfs run /run && mkdir -m 755 /run/munge && ln -s "$0" /run/munge/munge.socket.2 && exec "$@"`
+	const script = `mount -t tmpfs run /run && mkdir -m 755 /run/munge &&
+		ln -s "$0" /run/munge/munge.socket.2 && exec "$@"`
 	own := []string{"unshare", "--mount", "sh", "-c", script, filepath.Join(r.cluster.Dir, "munge/socket")}
 	r.enter = append(append(own, r.enter...),
 		"env", "--unset=SLURM_CONF", "SLURM_CONF_SERVER=127.0.0.1:"+slurmValue(r.cluster, "SlurmctldPort"))
