@@ -28,7 +28,8 @@ import (
 // What scripts/sites/software-install has installed.
 const (
 	apptainerProgram = "/opt/consort-tests/apptainer/bin/apptainer"
-	lmodInit         = "/opt/consort-tests/lmod/lmod/lmod/init/profile"
+	lmodPrefix       = "/opt/consort-tests/lmod" // a conda environment
+	lmodInit         = lmodPrefix + "/lmod/lmod/init/profile"
 )
 
 // ownMounts runs a command in a new mount namespace. crun refuses a machine that has control groups of both versions,
@@ -197,6 +198,8 @@ func (s *softwareSite) addAll(t *testing.T) {
 		{args: "sky --module sky/9" + lmod, reason: "the module sky/9 cannot be loaded"},
 		{args: "sky --module sky" + lmod, want: "version = '2.1'\nmodules = ['sky/2.1']"},
 		{args: "sky --module sky" + lmod, reason: "add --replace"},
+		{args: "env --conda $D/data", reason: "is no conda environment"},
+		{args: "lmod --conda " + lmodPrefix, want: "version = '8.7."},
 		{args: "sif --image $D/sky.sif --bind $D/data --option=--unsquash -- sky", want: "version = '3.3'"},
 		{args: "folder --image $D/folder --bind $D/data --env PATH=$D/singularity:/usr/bin", want: "'apptainer'"},
 		{args: "pod --image localhost/sky:9 $PODMAN", reason: "Podman does not have it"},
