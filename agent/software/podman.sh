@@ -16,6 +16,8 @@ set -- --volume="$TMPDIR:/tmp" "$@"
 
 # Podman keeps a process and a folder in TMPDIR for all containers of the account. They must not belong to this job.
 unset CONSORT_MARK TMPDIR
+# The call that starts this process stays as the parent of its own copy, and TERM ends it at once. So this call does it.
+(cd / && exec podman unshare /bin/sh -c :) </dev/null >/dev/null 2>&1 9<&-
 
 # With --env-host, the image would lose its PATH.
 for consort_name in $(command -p awk 'BEGIN { for (n in ENVIRON) if (n ~ /^[A-Za-z_][A-Za-z0-9_]*$/) print n }'); do

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/fstest"
 
@@ -56,6 +57,7 @@ func testRealSoftware(t *testing.T, cluster *sitetest.Site) {
 	srun, mpirun := newSoftwareSite(t, dir, "srun", ""),
 		newSoftwareSite(t, dir, "mpirun", `mpi = ["mpirun", "--oversubscribe", "--bind-to", "none", "-n", "2"]`)
 	srun.addAll(t)
+	t.Run("killed Podman", srun.testKilledPodman)
 	srun.run(t)
 	mpirun.run(t)
 
@@ -75,7 +77,6 @@ func testRealSoftware(t *testing.T, cluster *sitetest.Site) {
 	for name, test := range map[string]func(*testing.T){
 		"Lmod":               srun.testLmod,
 		"shared namespace":   srun.testSharedNamespace,
-		"killed Podman":      srun.testKilledPodman,
 		"tasks in Podman":    func(t *testing.T) { srun.testFailedTask(t, "pod", twoNodes, "1") },
 		"tasks in Apptainer": func(t *testing.T) { srun.testFailedTask(t, "folder", oneNode, "master") },
 		"tasks of srun":      func(t *testing.T) { srun.testFailedTask(t, "plain", twoNodes, "1") },
@@ -114,15 +115,20 @@ func makeSoftware(t *testing.T, dir string) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	run := func(script string) {
-		cmd := exec.Command("sh", "-ec", script, apptainerProgram)
-		cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), podmanVariables(dir), []string{"HOME=" + dir})
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", script, err, out)
-		}
+	t.Cleanup(func() { runWithPodman(t, dir, endPause) })
+	runWithPodman(t, dir, makeImages)
+}
+
+// endPause ends the process that Podman keeps for an account.
+const endPause = "podman system migrate"
+
+func runWithPodman(t *testing.T, dir, script string) {
+	t.Helper()
+	cmd := exec.Command("sh", "-ec", script, apptainerProgram)
+	cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), podmanVariables(dir), []string{"HOME=" + dir})
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", script, err, out)
 	}
-	t.Cleanup(func() { run("podman system migrate") }) // ends the process that Podman keeps for an account
-	run(makeImages)
 }
 
 // softwareSite is a site whose agent runs in this process, because the account cannot build the program.
@@ -382,8 +388,10 @@ until [ -s ../meta/task-status ]; do sleep 0.1; done; sleep 3; echo whole >answe
 	j.check(t, "", "whole\n")
 }
 
-// testKilledPodman: the container ends with Podman's client, also if no control group finds its processes.
+// testKilledPodman: the first container of an account outlives a TERM. It ends with Podman's client, also if no control
+// group finds its processes.
 func (s *softwareSite) testKilledPodman(t *testing.T) {
+	runWithPodman(t, s.shared, endPause)
 	dir := s.shared + "/killed"
 	if err := os.CopyFS(dir, fstest.MapFS{"meta/a": {}, "work/a": {}}); err != nil {
 		t.Fatal(err)
@@ -397,17 +405,26 @@ func (s *softwareSite) testKilledPodman(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	argv := launch.Command([]string{"sh", "-c", "trap '' TERM; setsid sleep 600 & : >ready; wait"})
+	argv := launch.Command([]string{"sh", "-c", `trap 'trap "" TERM; sleep 3; : >saved' TERM
+until [ /proc/1/fd/1 -ef /dev/null ]; do sleep 0.1; done; : >ready; while :; do sleep 1; done`})
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Dir, cmd.Env = dir+"/work", append(podmanVariables(s.shared), "PATH=/usr/bin", "TMPDIR="+dir)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the start of the container", func() string {
-		_, err := os.Stat(dir + "/work/ready")
-		return errorText(err)
-	})
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	await := func(name string) {
+		eventually(t, "the container's file "+name, func() string {
+			_, err := os.Stat(dir + "/work/" + name)
+			return errorText(err)
+		})
+	}
+	await("ready")
+	runWithPodman(t, s.shared, "podman wait --latest --condition=running")
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	await("saved")
 	_ = cmd.Process.Kill()
-	_ = cmd.Wait()
+	<-ended
 	awaitNoProcess(t, dir+"/work")
 }
