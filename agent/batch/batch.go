@@ -69,13 +69,10 @@ type Placement struct {
 	Options   []string `json:"options,omitempty"` // further options of the submit command, such as "--constraint=avx2"
 }
 
-// key identifies a placement. Limits of the batch system can apply to any part of it.
-func (p Placement) key() string {
+// Key identifies a placement. Limits of the batch system can apply to any part of it.
+func (p Placement) Key() string {
 	return strings.Join(append([]string{p.Partition, p.Account, p.QOS}, p.Options...), "\x00")
 }
-
-// Key identifies a placement.
-func (p Placement) Key() string { return p.key() }
 
 var namePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9._-]{0,127}$`)
 

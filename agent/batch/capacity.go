@@ -92,14 +92,14 @@ func (t *Tracker) Problem(p Placement) string {
 	if t.capacityProblem != "" {
 		return t.capacityProblem
 	}
-	return cmp.Or(t.starts.problem(), t.busyReason(p.key()), t.capacity.Partition(p.Partition).Unavailable)
+	return cmp.Or(t.starts.problem(), t.busyReason(p.Key()), t.capacity.Partition(p.Partition).Unavailable)
 }
 
 // busyReason returns why the batch system takes no jobs with a placement. An old answer counts only while a job waits
 // for the next try: without one, the site would offer nothing, get no job, and never try again. The caller holds mu.
 func (t *Tracker) busyReason(placement string) string {
 	busy := t.busy[placement]
-	waits := slices.ContainsFunc(t.submits, func(s *submission) bool { return s.job.spec.Placement.key() == placement })
+	waits := slices.ContainsFunc(t.submits, func(s *submission) bool { return s.job.spec.Placement.Key() == placement })
 	if !waits && time.Now().After(busy.until) {
 		return ""
 	}

@@ -20,7 +20,7 @@ type kind struct {
 	placement string
 }
 
-func (s Spec) kind() kind { return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.key()} }
+func (s Spec) kind() kind { return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.Key()} }
 
 // anywhere returns the kind without its placement.
 func (k kind) anywhere() kind {

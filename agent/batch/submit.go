@@ -172,7 +172,7 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	placement := specs[0].Placement.key()
+	placement := specs[0].Placement.Key()
 	delete(t.busy, placement)
 	for i, r := range results {
 		if errors.Is(r.Err, ErrBusy) {
