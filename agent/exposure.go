@@ -44,7 +44,7 @@ type trialRecord struct {
 func (c *Config) trialFile() string { return filepath.Join(c.State, "trial.json") }
 
 func (c *Config) examinedFiles() []string {
-	return append(c.trustedFiles(), c.KeyFile, c.Policy, c.Batch.System)
+	return append(c.TrustedFiles(), c.KeyFile, c.Policy, c.Batch.System)
 }
 
 // StoreExposure stores what a trial job could do. A running agent reports it, and takes the new file as a sign that the
@@ -103,8 +103,8 @@ func (a *Agent) exposure() Exposure {
 func (c *Config) exposureIf(sees func(path string) bool) Exposure {
 	return Exposure{
 		ReadsKey: sees(c.KeyFile),
-		ChangesPolicy: slices.ContainsFunc(append(c.trustedFiles(), c.Policy), func(path string) bool {
-			return sees(path) && canReplace(path)
+		ChangesPolicy: slices.ContainsFunc(append(c.TrustedFiles(), c.Policy), func(path string) bool {
+			return sees(path) && CanReplace(path)
 		}),
 	}
 }
@@ -120,8 +120,8 @@ func (c *Config) exposureWarning(e Exposure) string {
 // sharedFilesWarning describes what jobs on compute nodes can do with the agent's files.
 func sharedFilesWarning(cfg Config) string { return cfg.exposureWarning(cfg.ClusterExposure()) }
 
-// canReplace reports whether this account can change a file or replace it.
-func canReplace(path string) bool {
+// CanReplace reports whether this account can change a file or replace it.
+func CanReplace(path string) bool {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return true

@@ -111,6 +111,9 @@ func Move(cfg Config, dir string) (*Moved, error) {
 	}
 	defer lock.Close()
 
+	if err := makeEmptyFolder(dir); err != nil {
+		return nil, err
+	}
 	places := cfg.movedFiles(program)
 	if err := copyAll(places, dir); err != nil {
 		return nil, err
@@ -120,16 +123,16 @@ func Move(cfg Config, dir string) (*Moved, error) {
 		return nil, errors.Join(err, removeCopies(places, dir))
 	}
 
+	_ = lock.Close() // NFS keeps an open file, and so its folder
 	for _, p := range append(places, place{from: cfg.File}) {
 		// A program or an authority in another folder may be there for others, too.
 		if (p.from == program || p.key == "ca") && filepath.Dir(p.from) != filepath.Dir(cfg.File) {
 			continue
 		}
-		if p.key == "state" {
-			_ = lock.Close() // NFS keeps an open file, and so its folder
-		}
-		if os.RemoveAll(p.from) != nil {
-			moved.Left = append(moved.Left, p.from)
+		for _, path := range slices.Compact([]string{withoutLinks(p.from), p.from}) {
+			if os.RemoveAll(path) != nil {
+				moved.Left = append(moved.Left, path)
+			}
 		}
 	}
 	return moved, nil
@@ -144,6 +147,10 @@ func (c *Config) checkMove(dir string) error {
 	case isBelow(dir, c.Work) || isBelow(dir, c.State):
 		return fmt.Errorf("%s is in the work folder or the state folder; choose another folder", dir)
 	}
+	return nil
+}
+
+func makeEmptyFolder(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
@@ -155,7 +162,17 @@ func (c *Config) checkMove(dir string) error {
 	return nil
 }
 
-func isBelow(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+func isBelow(path, dir string) bool {
+	return strings.HasPrefix(withoutLinks(path)+"/", withoutLinks(dir)+"/")
+}
+
+// withoutLinks resolves the links in the part of an absolute path that exists.
+func withoutLinks(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil || path == "/" {
+		return cmp.Or(real, path)
+	}
+	return filepath.Join(withoutLinks(filepath.Dir(path)), filepath.Base(path))
+}
 
 // place is a file or folder that Move moves.
 type place struct {

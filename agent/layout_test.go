@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,16 +50,26 @@ func TestMove(t *testing.T) {
 		}
 	}
 
+	key, toWork := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "link")
+	err := errors.Join(os.Rename(cfg.KeyFile, key), os.Symlink(key, cfg.KeyFile), os.Symlink(cfg.Work, toWork))
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	running, err := journal.Open(journal.Config{Dir: cfg.State + "/journal", Cluster: cfg.Cluster, Site: cfg.Site})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for target, want := range map[string]string{dir: "stop the agent", old: "not empty", cfg.Work + "/x": "work folder"} {
+	refuses := func(target, want string) {
+		t.Helper()
 		if _, err := Move(cfg, target); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("move to %s: got %v, want %q", target, err, want)
 		}
 	}
+	refuses(dir, "stop the agent")
 	running.Close()
+	refuses(old, "not empty")
+	refuses(toWork+"/x", "work folder")
 
 	moved, err := Move(cfg, dir)
 	if err != nil {
@@ -78,6 +89,9 @@ func TestMove(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(moved.ConfigFile); !strings.HasPrefix(string(text), "# my comment\n") {
 		t.Errorf("the comment is lost:\n%s", text)
+	}
+	if _, err := os.Stat(key); err == nil {
+		t.Errorf("the key is still in %s, where a link led", key)
 	}
 	if left, _ := filepath.Glob(old + "/*"); len(left) != 1 || left[0] != cfg.Work {
 		t.Errorf("the old folder has %v, want only the work folder", left)

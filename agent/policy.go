@@ -199,7 +199,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Fits: func(rule *policy.Rule) bool {
 			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
-		Paused: func(rule *policy.Rule) bool { return p.problem(rule.Definition, PlacementOf(rule)) != "" },
+		Blocked: func(rule *policy.Rule) bool { return p.problem(rule.Definition, PlacementOf(rule)) != "" },
 	})
 	if err != nil {
 		return attempt.Permission{}, err

@@ -27,8 +27,8 @@ var refusalTrialGap = failpoint.Shorten(10 * time.Minute)
 // refusals stops the rules whose jobs the batch system always refuses. Otherwise the site would take all waiting jobs
 // of such a rule, and each would lose an attempt.
 //
-// One user's oversized jobs must not stop a rule for everybody. So a stopped rule gets a trial job at once, which asks
-// for no more than the code's defaults and each of the refused jobs. The zero value is ready.
+// One user's oversized jobs must not stop a rule for everybody. So a stopped rule gets trial jobs at once: one like the
+// last accepted job, or with the code's defaults, and one no larger than any refused job. The zero value is ready.
 type refusals struct {
 	mu    sync.Mutex
 	rules map[ruleKey]*refusedRule
@@ -40,10 +40,17 @@ type ruleKey struct{ definition, placement string }
 func keyOf(definition string, where batch.Placement) ruleKey { return ruleKey{definition, where.Key()} }
 
 type refusedRule struct {
-	count     int    // of refusals in a row
-	reason    string // of the last one
-	trial     Trial
-	nextTrial time.Time
+	count           int    // of refusals in a row
+	reason          string // of the last one
+	usual, smallest Trial
+	nextTrial       time.Time
+}
+
+func (r *refusedRule) trials() []Trial {
+	if r.usual.Resources == r.smallest.Resources && r.usual.RunLimit == r.smallest.RunLimit {
+		return []Trial{r.usual}
+	}
+	return []Trial{r.usual, r.smallest}
 }
 
 // allowed is called for each job that a rule allows.
@@ -55,10 +62,11 @@ func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
 			r.rules = map[ruleKey]*refusedRule{}
 		}
 		defaults, _ := d.Resources(nil)
-		r.rules[key] = &refusedRule{trial: Trial{
+		usual := Trial{
 			Command: []string{"/bin/true"}, Placement: where,
 			Resources: siteapi.Resources(defaults), RunLimit: d.Duration.Default.Std(),
-		}}
+		}
+		r.rules[key] = &refusedRule{usual: usual, smallest: usual}
 	}
 }
 
@@ -71,10 +79,10 @@ func (r *refusals) submitted(lease *siteapi.Lease, where batch.Placement, err er
 	case rule == nil: // the policy has changed since the job was allowed
 	case err == nil:
 		rule.count, rule.nextTrial = 0, time.Time{}
-		rule.trial.shrinkTo(lease)
+		rule.usual.Resources, rule.usual.RunLimit = lease.Resources, time.Duration(lease.RunLimitSeconds)*time.Second
 	case errors.Is(err, batch.ErrRejected):
 		rule.count, rule.reason = rule.count+1, err.Error()
-		rule.trial.shrinkTo(lease)
+		rule.smallest.shrinkTo(lease)
 	}
 }
 
@@ -106,13 +114,13 @@ func (r *refusals) forget() {
 }
 
 // due returns the stopped rules that are to be tried now, or all of them, with their trial jobs.
-func (r *refusals) due(all bool) map[*refusedRule]Trial {
+func (r *refusals) due(all bool) map[*refusedRule][]Trial {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	due := map[*refusedRule]Trial{}
+	due := map[*refusedRule][]Trial{}
 	for _, rule := range r.rules {
 		if rule.count >= maxRefusals && (all || !time.Now().Before(rule.nextTrial)) {
-			due[rule], rule.nextTrial = rule.trial, time.Now().Add(refusalTrialGap)
+			due[rule], rule.nextTrial = rule.trials(), time.Now().Add(refusalTrialGap)
 		}
 	}
 	return due
@@ -137,11 +145,8 @@ func (r *refusals) watch(
 		if hasRun {
 			doctor.remember()
 		}
-		for rule, trial := range r.due(hasRun) {
-			limited, cancel := context.WithTimeout(ctx, refusalTrialTimeout)
-			err := offer(limited, trial)
-			cancel()
-			if err != nil {
+		for rule, trials := range r.due(hasRun) {
+			if err := offerUntilAccepted(ctx, trials, offer); err != nil {
 				logger.Warn(`a rule gets no jobs, because its trial job failed; run "consort-agent doctor"`, "error", err)
 				continue
 			}
@@ -151,4 +156,16 @@ func (r *refusals) watch(
 			r.mu.Unlock()
 		}
 	}
+}
+
+// offerUntilAccepted returns nil if the batch system accepts one of some trial jobs.
+func offerUntilAccepted(ctx context.Context, trials []Trial, offer func(context.Context, Trial) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, refusalTrialTimeout)
+	defer cancel()
+	for _, trial := range trials {
+		if err = offer(ctx, trial); err == nil {
+			break
+		}
+	}
+	return err
 }

@@ -35,7 +35,9 @@ func testDefinition(t *testing.T) *definition.Definition {
 
 // refuse lets the batch system refuse jobs with 64 cores.
 func refuse(r *refusals, d *definition.Definition, where batch.Placement, jobs int) {
-	lease := &siteapi.Lease{RunLimitSeconds: 60, Resources: siteapi.Resources{Cores: 64}}
+	defaults, _ := d.Resources(nil)
+	lease := &siteapi.Lease{RunLimitSeconds: 1 << 30, Resources: siteapi.Resources(defaults)}
+	lease.Resources.Cores = 64
 	lease.Definition.Name = d.Name
 	for range jobs {
 		r.allowed(d, where)
@@ -59,6 +61,21 @@ func TestOnlyRefusalsInARowStopARule(t *testing.T) {
 	}
 	if got := r.problem("other", where) + r.problem(d.Name, batch.Placement{}); got != "" {
 		t.Errorf("other rules: got %q, want no problem", got)
+	}
+}
+
+// TestTrialLikeAcceptedJob: a partition may demand a GPU, so the smallest job is not always the best trial.
+func TestTrialLikeAcceptedJob(t *testing.T) {
+	var r refusals
+	d, accepted := testDefinition(t), &siteapi.Lease{Resources: siteapi.Resources{GPUs: 1}}
+	accepted.Definition.Name = d.Name
+	r.allowed(d, batch.Placement{})
+	r.submitted(accepted, batch.Placement{}, nil)
+	refuse(&r, d, batch.Placement{}, maxRefusals)
+
+	trials := r.due(false)[r.rules[keyOf(d.Name, batch.Placement{})]]
+	if len(trials) != 2 || trials[0].Resources.GPUs != 1 || trials[1].Resources.GPUs != 0 {
+		t.Errorf("got %+v, want a trial job with a GPU, and one without", trials)
 	}
 }
 

@@ -37,7 +37,7 @@ func (a *Agent) newSandbox() (*local.Sandbox, error) {
 	}
 	return local.NewSandbox(context.Background(), local.Protected{
 		Secrets:  []string{a.cfg.KeyFile, a.cfg.Policy},
-		ReadOnly: a.cfg.trustedFiles(),
+		ReadOnly: a.cfg.TrustedFiles(),
 		Folders:  append([]string{a.cfg.State, a.cfg.Work}, a.cfg.Hide...),
 	})
 }
@@ -51,9 +51,9 @@ func (c *Config) PrivatePaths() []string {
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
-// trustedFiles returns the files, other than the policy, that decide what the agent does. Whoever can change one
+// TrustedFiles returns the files, other than the policy, that decide what the agent does. Whoever can change one
 // controls the agent.
-func (c *Config) trustedFiles() []string {
+func (c *Config) TrustedFiles() []string {
 	program, _ := os.Executable() // Linux always knows it
 	return slices.DeleteFunc([]string{program, c.File, c.CAFile}, func(path string) bool { return path == "" })
 }

@@ -44,7 +44,7 @@ func (s Software) Preview(path string) (*policy.Policy, error) {
 	return policy.Parse(path, text)
 }
 
-// Add writes the table to the policy at path. The other keys and all lines with comments stay. It fails with
+// Add writes the table to the policy at path. The other keys and their comments stay. It fails with
 // ErrNotOwner if this account may not change the file.
 func (s Software) Add(path string) error { return change(path, s.insert) }
 
@@ -60,6 +60,9 @@ func (s Software) insert(path string) ([]byte, error) {
 	table, err := s.Text()
 	if err != nil {
 		return nil, err
+	}
+	if bytes.Contains(text, []byte("\r\n")) {
+		table = strings.ReplaceAll(table, "\n", "\r\n")
 	}
 	text = replaceTable(usertext.TrimMark(text), []string{"software", s.Name}, table)
 

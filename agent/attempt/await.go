@@ -111,6 +111,9 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 		if s.Reason != "" {
 			facts.Reason = a.rt.Site + ": " + s.Reason
 		}
+		if s.State == batch.Stuck {
+			facts.Reason += "; it cannot start like this, and fails within minutes unless the site corrects that"
+		}
 		reports.report("submitted", facts)
 	}
 	return nil

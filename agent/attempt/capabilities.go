@@ -13,11 +13,18 @@ import (
 // checkCapabilities returns a Failure if the job needs something that its part of the batch system does not have, or
 // another version of a software. The coordinators know both from the polls, so this is a second check.
 func (a *Attempt) checkCapabilities(d *definition.Definition, p *Permission) error {
-	missing := cmp.Or(MissingCapability(d, &a.lease, a.rt.Capabilities(p.Placement)), wrongVersion(d, p.Software))
-	if missing != "" {
-		return failf(definition.ClassSiteConfig, "site %s cannot run the job: %s", a.rt.Site, missing)
+	has, class := a.rt.Capabilities(p.Placement), definition.ClassSiteConfig
+	missing := cmp.Or(MissingCapability(d, &a.lease, has), wrongVersion(d, p.Software))
+	if missing == "" {
+		return nil
 	}
-	return nil
+
+	// Kinds change when a node is drained, and old coordinators ignore kinds and limits. Another site may take the job.
+	has.Kinds, has.Limits = nil, siteapi.JobLimits{}
+	if cmp.Or(MissingCapability(d, &a.lease, has), wrongVersion(d, p.Software)) == "" {
+		class = definition.ClassSiteTransient
+	}
+	return failf(class, "site %s cannot run the job: %s", a.rt.Site, missing)
 }
 
 // wrongVersion returns which software the job needs in another version than the installed one, for people.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"consort/agent/attempt/cause"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
@@ -124,6 +125,9 @@ func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) erro
 	class := d.ExitClass(exitStatus(end))
 	if class == definition.ClassOK {
 		return nil
+	}
+	if d.Run.Launcher != "" && cause.LacksPMI(a.dir.readEnd(stderrFile, 0, maxSearched)) {
+		return a.softwareFailure("srun cannot start its MPI library; its administrator must set batch.mpi in agent.toml")
 	}
 	return failf(class, "%s", a.exitMessage(exitStatus(end), d))
 }

@@ -100,6 +100,12 @@ func (a *Attempt) findOrPrepareAgain(ctx context.Context) (found bool, err error
 	if !a.recovered && !a.unanswered {
 		return false, nil
 	}
+	if a.recovered && batch.IsHeld(a.dir.meta()) { // a preparation was interrupted, and no job could use its files
+		if _, err := a.prepareAgain(ctx); err != nil {
+			return false, err
+		}
+		a.recovered, a.unanswered = false, true
+	}
 	if found, err = a.findJob(ctx); err != nil || found {
 		return found, err
 	}

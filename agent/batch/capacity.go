@@ -48,11 +48,15 @@ func (p Partition) and(q Partition) Partition {
 	p.Nodes, p.Cores, p.MemoryBytes = min(p.Nodes, q.Nodes), min(p.Cores, q.Cores), min(p.MemoryBytes, q.MemoryBytes)
 	p.NodeCores, p.NodeMemory, p.GPUs = min(p.NodeCores, q.NodeCores), min(p.NodeMemory, q.NodeMemory), min(p.GPUs, q.GPUs)
 	p.NodeGPUs = min(p.NodeGPUs, q.NodeGPUs)
-	p.LongestWall, p.Kinds = lower(p.LongestWall, q.LongestWall), commonKinds(p.Kinds, q.Kinds)
+	p.LongestWall, p.Kinds = siteapi.Lower(p.LongestWall, q.LongestWall), commonKinds(p.Kinds, q.Kinds)
 	a, b := p.Limits, q.Limits
 	p.Limits = siteapi.JobLimits{
-		MinNodes: max(a.MinNodes, b.MinNodes), Nodes: lower(a.Nodes, b.Nodes), Cores: lower(a.Cores, b.Cores),
-		GPUs: lower(a.GPUs, b.GPUs), MemoryBytes: lower(a.MemoryBytes, b.MemoryBytes),
+		MinNodes:        max(a.MinNodes, b.MinNodes),
+		Nodes:           siteapi.Lower(a.Nodes, b.Nodes),
+		Cores:           siteapi.Lower(a.Cores, b.Cores),
+		GPUs:            siteapi.Lower(a.GPUs, b.GPUs),
+		MemoryBytes:     siteapi.Lower(a.MemoryBytes, b.MemoryBytes),
+		CoreMemoryBytes: siteapi.Lower(a.CoreMemoryBytes, b.CoreMemoryBytes),
 	}
 	return p
 }
@@ -63,19 +67,11 @@ func commonKinds(these, those []siteapi.NodeKind) (all []siteapi.NodeKind) {
 		for _, b := range those {
 			all = append(all, siteapi.NodeKind{
 				Count: min(a.Count, b.Count), Cores: min(a.Cores, b.Cores), GPUs: min(a.GPUs, b.GPUs),
-				MemoryBytes: lower(a.MemoryBytes, b.MemoryBytes),
+				MemoryBytes: siteapi.Lower(a.MemoryBytes, b.MemoryBytes),
 			})
 		}
 	}
 	return all
-}
-
-// lower returns the lower of two limits, of which 0 is none.
-func lower[T ~int | ~int64](a, b T) T {
-	if a == 0 || b == 0 {
-		return max(a, b)
-	}
-	return min(a, b)
 }
 
 // Capacity returns what the batch system has for jobs. Before its first answer, there are no partitions.

@@ -23,7 +23,7 @@ func HoldStart(dir string) (isStarted bool, err error) {
 		err = root.Symlink(holdTarget, StartedFile)
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return !isHeld(dir), nil
+		return !IsHeld(dir), nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("keep earlier batch jobs from starting: %w", err)
@@ -33,7 +33,7 @@ func HoldStart(dir string) (isStarted bool, err error) {
 
 // ReleaseStart ends the effect of HoldStart, also that of an earlier process.
 func ReleaseStart(dir string) error {
-	if !isHeld(dir) {
+	if !IsHeld(dir) {
 		return nil
 	}
 	root, err := jobfile.OpenFolder(filepath.Dir(dir), dir)
@@ -47,7 +47,8 @@ func ReleaseStart(dir string) error {
 	return nil
 }
 
-func isHeld(dir string) bool {
+// IsHeld reports whether HoldStart is in effect.
+func IsHeld(dir string) bool {
 	target, _ := os.Readlink(filepath.Join(dir, StartedFile))
 	return target == holdTarget
 }

@@ -91,7 +91,7 @@ func isJobID(s string) bool { return jobPattern.MatchString(s) }
 // and ErrMarker if the file is incomplete.
 func ReadStarted(dir string) (*Started, error) {
 	data, _, err := readMarker(dir, StartedFile)
-	if errors.Is(err, ErrMarker) && isHeld(dir) {
+	if errors.Is(err, ErrMarker) && IsHeld(dir) {
 		return nil, fs.ErrNotExist
 	}
 	if err != nil {

@@ -14,15 +14,14 @@ const trialScript = `echo "node $(uname -n)"
 [ -r "$1" ] && echo "reads $1"
 [ -w "$2" ] && echo "home $2"
 shift 2
-for f; do [ -w "$f" ] || [ -w "$(dirname "$f")" ] && echo "writes $f"; done
+for f; do [ -w "$f" ] || [ -w "$(dirname "$f")" ] && echo "writes $f"; [ -e "$f" ] && echo "sees $f"; done
 exit 0
 `
 
 func trialCommand(site agent.Config) []string {
-	home, _ := os.UserHomeDir()   // without one, there are no files that run at the next login
-	program, _ := os.Executable() // Linux always knows it
+	home, _ := os.UserHomeDir() // without one, there are no files that run at the next login
 	return slices.Concat([]string{"/bin/sh", "-c", dataScript + trialScript, "sh"}, dataArguments(site),
-		[]string{site.KeyFile, home, site.Policy, site.File, program})
+		[]string{site.KeyFile, home, site.Policy}, site.TrustedFiles())
 }
 
 // readTrial interprets the output of trialScript.
@@ -46,7 +45,13 @@ func readTrial(site agent.Config, output string) []Result {
 	if site.File == "" {
 		return all // there is nothing to protect yet
 	}
-	return append(all, checkProtection(site, seen["reads"], seen["writes"], seen["home"]))
+	writes := seen["writes"]
+	for _, path := range seen["sees"] { // its owner can make a file writable, unless a sandbox prevents that
+		if site.Batch.System != "local" && !slices.Contains(writes, path) && agent.CanReplace(path) {
+			writes = append(writes, path)
+		}
+	}
+	return append(all, checkProtection(site, seen["reads"], writes, seen["home"]))
 }
 
 // checkProtection judges what a job can do with the agent's files, and stores that for the agent.

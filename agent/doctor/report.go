@@ -17,6 +17,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/batch"
+	"consort/agent/policy"
 	"consort/agent/status"
 	"consort/shared/config"
 )
@@ -33,17 +34,21 @@ func Print(out io.Writer, results []Result) {
 }
 
 // Report returns what somebody needs to help with the site: the results, the settings, what the batch system has, and
-// what the agent does. It has no key, no password, no names of users, and no values of variables other than paths.
+// what the agent does. It has no key, no password, no names of users, and no values of variables or options
+// other than paths and choices of nodes.
 func Report(cfg Config, results []Result, capacity func(agent.Config) (batch.Capacity, error)) string {
 	r := &report{}
-	fmt.Fprintf(&r.text, "%s%s, %s, %s\n", ReportStart, cfg.Version, describeMachine(), time.Now().UTC().Format(time.RFC3339))
+	fmt.Fprintf(&r.text, "%s%s, %s, %s\n", ReportStart, cfg.Version, describeMachine(),
+		time.Now().UTC().Format(time.RFC3339))
 	r.section("checks")
 	Print(&r.text, results)
 	r.addEnvironment(os.Environ())
 
-	r.addSettings("agent.toml", cfg.ConfigFile)
-	if site, err := agent.LoadConfig(cfg.ConfigFile); err == nil { // otherwise, the checks have the error
-		r.addSettings("policy.toml", site.Policy)
+	site, err := agent.LoadConfig(cfg.ConfigFile) // the checks have the errors
+	r.addSettings("agent.toml", cfg.ConfigFile, err == nil && len(site.Warnings) == 0)
+	if err == nil {
+		p, err := policy.Load(site.Policy)
+		r.addSettings("policy.toml", site.Policy, err == nil && len(p.Ignored) == 0)
 		has, err := capacity(site)
 		r.addJSON("what the batch system has", has, err)
 		r.addStatus(site.State)
@@ -80,12 +85,12 @@ var (
 	ofBatchSystem = regexp.MustCompile(
 		`(?i)^(PATH|\w+_PROXY|_?CONDOR_\w+|(SLURM|SBATCH|SRUN|SQUEUE|SACCT|SINFO|SGE|PBS|OAR|APPTAINER|SINGULARITY)_\w+)$`)
 	// harmless matches the variables whose values a report shows.
-	harmless = regexp.MustCompile(`(?i)^(\w*PATH|NO_PROXY|SLURM_(CONF|CONF_SERVER|CLUSTERS)|SBATCH_(ACCOUNT|PARTITION|QOS)|` +
-		`CONDOR_CONFIG|SGE_(ROOT|CELL)|PBS_(CONF_FILE|SERVER|DEFAULT))$`)
+	harmless = regexp.MustCompile(`(?i)^(\w*PATH|NO_PROXY|SLURM_(CONF|CONF_SERVER|CLUSTERS)|` +
+		`SBATCH_(ACCOUNT|PARTITION|QOS)|CONDOR_CONFIG|SGE_(ROOT|CELL)|PBS_(CONF_FILE|SERVER|DEFAULT))$`)
 	// secretName matches other variables of this process that a message must not repeat.
 	secretName = regexp.MustCompile(`(?i)TOKEN|SECRET|PASSW|JWT|CREDENTIAL|KEY$`)
 	// urlUser and urlQuery match the parts of a URL that can have a password.
-	urlUser  = regexp.MustCompile(`://[^/\s]*@`)
+	urlUser  = regexp.MustCompile(`://[^\s'"@]*:[^\s'"]*@|://[^/\s]*@`)
 	urlQuery = regexp.MustCompile(`(://[^\s?'"]*\?)[^\s'"]+`)
 )
 
@@ -99,29 +104,28 @@ func (r *report) addEnvironment(environment []string) {
 		if !ofBatchSystem.MatchString(name) {
 			continue
 		}
-		if !harmless.MatchString(name) {
+		if !isHarmless(name, value) {
 			value = hidden
 		}
 		fmt.Fprintf(&r.text, "%s=%s\n", name, value)
 	}
 }
 
-// addSettings adds a TOML file without its comments, which can contain anything.
-func (r *report) addSettings(title, path string) {
+// addSettings adds a TOML file without its comments, which can contain anything. So can a key that is misspelt.
+func (r *report) addSettings(title, path string, isCorrect bool) {
 	r.section(title)
 	var table map[string]any
-	if config.Load(path, &table) != nil {
-		r.text.WriteString("left out, because it cannot be read\n")
+	err := config.Load(path, &table)
+	r.hideIn(table)
+	if err != nil || !isCorrect {
+		r.text.WriteString("left out, because it has a mistake\n")
 		return
 	}
-	r.hideIn(table)
 	text, _ := toml.Marshal(table) // it was read from TOML
 	r.text.Write(text)
 }
 
-var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
-
-// hideIn hides the owners and the values of variables in a part of a TOML file.
+// hideIn hides the owners, and the values of variables and options, in a part of a TOML file.
 func (r *report) hideIn(part any) {
 	switch part := part.(type) {
 	case []any:
@@ -130,16 +134,17 @@ func (r *report) hideIn(part any) {
 		}
 	case map[string]any:
 		for key, value := range part {
-			variables, isTable := value.(map[string]any)
+			variables, _ := value.(map[string]any)
+			words, _ := value.([]any)
 			switch {
 			case key == "owners":
 				part[key] = []string{hidden}
-			case isTable && strings.HasPrefix(key, "env"):
-				for name := range variables {
-					r.hideVariable(variables, name)
-				}
-			case !isTable && variableName.MatchString(key) && key != strings.ToLower(key): // in a misspelt table
-				r.hideVariable(part, key)
+			case key == "options":
+				r.hideOptions(words)
+			case key == "mpi" && len(words) > 0:
+				r.hideOptions(words[1:])
+			case key == "environment":
+				r.hideVariables(variables)
 			default:
 				r.hideIn(value)
 			}
@@ -147,9 +152,32 @@ func (r *report) hideIn(part any) {
 	}
 }
 
-func (r *report) hideVariable(table map[string]any, name string) {
-	if !harmless.MatchString(name) {
-		r.secrets, table[name] = append(r.secrets, fmt.Sprint(table[name])), hidden
+func (r *report) hideVariables(table map[string]any) {
+	for name, value := range table {
+		if text := fmt.Sprint(value); !isHarmless(name, text) {
+			r.secrets, table[name] = append(r.secrets, text), hidden
+		}
+	}
+}
+
+func isHarmless(name, value string) bool {
+	return harmless.MatchString(name) && !strings.Contains(value, "@")
+}
+
+var (
+	optionName = regexp.MustCompile(`^(-[\w-]+[= ]?|[\w+]+ = )?`)
+	// placing matches the options that choose nodes or how tasks start.
+	placing = regexp.MustCompile(
+		`^(--(constraint|exclusive|gres|hint|mpi|property|queue|reservation|type)=|-l |requirements = )`)
+)
+
+func (r *report) hideOptions(words []any) {
+	for i, word := range words {
+		text := fmt.Sprint(word)
+		if name := optionName.FindString(text); name != text && !placing.MatchString(text) {
+			_, inner, _ := strings.Cut(text[len(name):], "=") // as in --env=NAME=VALUE
+			r.secrets, words[i] = append(r.secrets, text[len(name):], inner), name+hidden
+		}
 	}
 }
 

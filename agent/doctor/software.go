@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,25 +11,25 @@ import (
 
 	"consort/agent"
 	"consort/agent/attempt"
-	"consort/agent/batch"
 	"consort/agent/policy"
 )
 
 // checkSoftware runs a trial job for each software that needs more than variables. It also does so if this
 // machine lacks a folder of its path, because the compute nodes may have it.
-func checkSoftware(ctx context.Context, cfg Config, site agent.Config, where batch.Placement) (all []Result) {
-	p, err := policy.Load(site.Policy)
-	if err != nil {
+func (t *trials) checkSoftware(ctx context.Context) (all []Result) {
+	if t.policy == nil {
 		return nil // checkPolicy reports it
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
-		if s := p.Software[name]; !s.NeedsSetup() && !slices.ContainsFunc(s.Path, isNoFolder) {
+	for _, name := range slices.Sorted(maps.Keys(t.policy.Software)) {
+		if s := t.policy.Software[name]; !s.NeedsSetup() && !slices.ContainsFunc(s.Path, isNoFolder) {
 			continue
 		}
-		trial, cancel := context.WithTimeout(ctx, cfg.TrialTimeout)
+		trial, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
 		result := ok("software "+name, "a trial job got it")
-		job := agent.Trial{Placement: where, Policy: p, Software: name}
-		if _, err := TrySoftware(trial, cfg.Batch(site), job); err != nil {
+		_, err := TrySoftware(trial, t.system, t.placed(agent.Trial{Software: name}))
+		if errors.Is(err, attempt.ErrWaiting) {
+			result = t.problemUnlessWaiting(result.Check, err)
+		} else if err != nil {
 			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/software.md")
 		}
 		cancel()

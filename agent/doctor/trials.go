@@ -43,7 +43,7 @@ func checkBatch(ctx context.Context, cfg Config, site agent.Config) []Result {
 		case hasRun:
 			all = append(all, ok("trial job", "it also ran"+t.forRule()))
 		default:
-			all, hasRun = slices.Concat(all, readTrial(site, output), checkSoftware(ctx, cfg, site, t.where)), true
+			all, hasRun = slices.Concat(all, readTrial(site, output), t.checkSoftware(ctx)), true
 		}
 		all = append(all, t.runLarger(ctx, has)...)
 	}
@@ -78,8 +78,12 @@ func trialsOf(cfg Config, site agent.Config) (all []*trials) {
 func (t *trials) run(ctx context.Context, job agent.Trial) (output string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.TrialTimeout)
 	defer cancel()
+	return t.system.Run(ctx, t.placed(job))
+}
+
+func (t *trials) placed(job agent.Trial) agent.Trial {
 	job.Placement, job.Policy, job.Resources.GPUs = t.where, t.policy, max(job.Resources.GPUs, t.gpus)
-	return t.system.Run(ctx, job)
+	return job
 }
 
 // runPlain runs the smallest job. Many partitions with GPUs accept only jobs that use one.
@@ -121,15 +125,22 @@ func (t *trials) runLarger(ctx context.Context, has siteapi.Capabilities) []Resu
 	return all
 }
 
+// taskScript prints a line, and before it another one if the launcher offers nothing by which MPI finds other tasks.
+const taskScript = `[ -n "$PMI_RANK$PMIX_RANK$OMPI_COMM_WORLD_RANK$PALS_RANKID" ] || echo alone; echo task`
+
 func (t *trials) checkTasks(ctx context.Context, r siteapi.Resources) Result {
 	const check = "two tasks"
-	output, err := t.run(ctx, agent.Trial{Command: []string{"/bin/sh", "-c", "echo task"}, Resources: r, MPI: true})
+	output, err := t.run(ctx, agent.Trial{Command: []string{"/bin/sh", "-c", taskScript}, Resources: r, MPI: true})
 	if err != nil {
 		return t.problemUnlessWaiting(check, err)
 	}
 	if started := strings.Count(output, "task\n"); started != 2 {
 		return problem(check, fmt.Sprintf("a job with 2 tasks%s started %d", t.forRule(), started),
 			"set batch.mpi in agent.toml to a command that starts a program once for each task of the batch job")
+	}
+	if strings.Contains(output, "alone\n") { // some libraries ask Slurm itself, and tasks need not use MPI
+		return ok(check, "both ran"+t.forRule()+"; warning: they got no PMI, so most MPI libraries cannot start. "+
+			`Add mpi = ["srun", "--mpi=pmix"] or mpi = ["mpirun"] to the table [batch] of agent.toml`)
 	}
 	return ok(check, "both ran"+t.forRule())
 }
@@ -170,14 +181,14 @@ func (t *trials) problem(check string, err error) Result {
 	var refusal *attempt.Refusal
 	switch {
 	case errors.As(err, &refusal) && refusal.Advice != "":
-		return problem(check, fmt.Sprintf("%v%s", err, t.inBrackets()), refusal.Advice)
+		return problem(check, err.Error()+t.inBrackets(), refusal.Advice)
 	case errors.Is(err, attempt.ErrWaiting):
 		fix = "if the queue is long, repeat this check with a larger --wait"
 	}
 	if t.rule > 0 {
 		fix = fmt.Sprintf("check partition, account, qos and options in rule %d of the policy, or %s", t.rule, fix)
 	}
-	return problem(check, err.Error(), fix)
+	return problem(check, err.Error()+t.inBrackets(), fix)
 }
 
 func (t *trials) inBrackets() string {

@@ -37,6 +37,8 @@ func TestLargerTrials(t *testing.T) {
 		{"all is well", queue{has: cluster, answer: failsIf(hasGPU, nil)}, "trial job,work folder,two tasks,GPU", ""},
 		{"launcher starts one task", queue{has: cluster, output: "task\n"},
 			"trial job,work folder,!two tasks,GPU", "batch.mpi"},
+		{"launcher without PMI", queue{has: cluster, output: "alone\ntask\nalone\ntask\n"},
+			"trial job,work folder,two tasks,GPU", "--mpi=pmix"},
 		{"setting helps", queue{has: cluster, answer: failsIf(hasGPU, &attempt.Refusal{Err: refused, Advice: "add this"})},
 			"trial job,work folder,two tasks,!GPU", "add this"},
 		{"GPUs are busy", queue{has: cluster, answer: failsIf(hasGPU, attempt.ErrWaiting)},
@@ -66,13 +68,23 @@ func TestReportHasNoSecrets(t *testing.T) {
 		"agent.toml": `servers = ["https://ada:SECRET3@consort.example"] # SECRET4
 site = "meudon"
 cluster = "c"
-sftp = [{ address = "a:22", host_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAov4LCXFMP3ZPhbcQttGpTU5IDgaXfnM2TyRDIbX+BE" }]`,
+batch.mpi = ["srun", "--mpi=pmix", "--export=KEY=SECRET11"]
+[[sftp]]
+address = "a:22"
+host_key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAov4LCXFMP3ZPhbcQttGpTU5IDgaXfnM2TyRDIbX+BE"`,
 		"policy.toml": `format = 1
 environment = { licence = "SECRET5", PATH = "/opt/sky/bin" }
-software.sky.environment = { API = "SECRET6" }
-enviroment = { API = "SECRET7" }
-fetch.urls = ["https://archive.example/get?token=SECRET8"]
-allow = [{ definition = "probe", version = ["*"], owners = ["SECRET9"], account = "astro" }]`,
+[software.sky]
+environment = { API = "SECRET6", DATA_PATH = "s3://id:SECRET7/x@store" }
+container = "podman"
+from = "sky"
+image = "sha256:` + strings.Repeat("0", 64) + `"
+options = ["--env=KEY=SECRET8", "--password=SECRET10", "--rm"]
+[[allow]]
+definition = "probe"
+version = ["*"]
+owners = ["SECRET9"]
+account = "astro"`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -86,9 +98,30 @@ allow = [{ definition = "probe", version = ["*"], owners = ["SECRET9"], account 
 	if strings.Contains(report, "SECRET") {
 		t.Errorf("the report has a secret:\n%s", report)
 	}
-	for _, want := range []string{"software sky", "CLUSTERS=north", "consort.example", "/opt/sky/bin", "astro", "bigmem"} {
+	for _, want := range []string{
+		"software sky", "CLUSTERS=north", "consort.example", "/opt/sky/bin", "astro", "bigmem", "--mpi=pmix", "--rm",
+	} {
 		if !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q:\n%s", want, report)
 		}
+	}
+}
+
+func TestReportLeavesOutWrongSettings(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "agent.toml")
+	if err := os.WriteFile(path, []byte("[batch.enviroment]\nkey = 'SECRET'\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := Report(Config{ConfigFile: path}, nil, nil)
+	if strings.Contains(got, "SECRET") || !strings.Contains(got, "left out") {
+		t.Errorf("want that a file with a misspelt table is left out:\n%s", got)
+	}
+}
+
+func TestOwnerCanChangeReadOnlyPolicy(t *testing.T) {
+	site := agent.Config{State: t.TempDir(), File: "agent.toml", Batch: agent.Batch{System: "slurm"}}
+	all := readTrial(site, "sees "+t.TempDir()+"/policy.toml\n")
+	if got := all[len(all)-1]; got.OK || !strings.Contains(got.Problem, "policy.toml") {
+		t.Errorf("got %+v, want that a job can write the policy", got)
 	}
 }

@@ -85,8 +85,8 @@ type Request struct {
 	URLs        []string      // of inputs that are given by URL
 	// Fits reports whether the part of the batch system that a rule selects can run the job. nil: all can.
 	Fits func(*Rule) bool
-	// Paused reports whether a rule gets no jobs at the moment. nil: none is paused.
-	Paused func(*Rule) bool
+	// Blocked reports whether a rule gets no jobs at the moment. nil: none is blocked.
+	Blocked func(*Rule) bool
 }
 
 // Refusal is why a request is refused. It wraps ErrRefused.
@@ -181,7 +181,7 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 
 // Match returns the number, from 1, of the first rule that allows the request, or a *Refusal by the rule of which
 // most clauses allow it. A rule that selects a fitting part of the batch system is preferred, and among these a rule
-// that is not paused. The caller enforces the rule's limits.
+// that is not blocked. The caller enforces the rule's limits.
 func (p *Policy) Match(r Request) (int, error) {
 	for _, text := range r.URLs {
 		if _, _, found := FindData(p.Data, text); found {
@@ -193,7 +193,7 @@ func (p *Policy) Match(r Request) (int, error) {
 	}
 
 	var nearest *Refusal
-	most, paused, unfit := -1, 0, 0
+	most, blocked, unfit := -1, 0, 0
 	for i := range p.Allow {
 		rule := &p.Allow[i]
 		if rule.Definition != r.Definition {
@@ -204,8 +204,8 @@ func (p *Policy) Match(r Request) (int, error) {
 			switch {
 			case r.Fits != nil && !r.Fits(rule):
 				unfit = cmp.Or(unfit, i+1)
-			case r.Paused != nil && r.Paused(rule):
-				paused = cmp.Or(paused, i+1)
+			case r.Blocked != nil && r.Blocked(rule):
+				blocked = cmp.Or(blocked, i+1)
 			default:
 				return i + 1, nil
 			}
@@ -216,7 +216,7 @@ func (p *Policy) Match(r Request) (int, error) {
 		}
 	}
 
-	if number := cmp.Or(paused, unfit); number > 0 {
+	if number := cmp.Or(blocked, unfit); number > 0 {
 		return number, nil
 	}
 	if nearest == nil {

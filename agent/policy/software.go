@@ -82,7 +82,7 @@ func (p *Policy) softwareProblems() (all []problem) {
 	for _, name := range slices.Sorted(maps.Keys(p.Software)) {
 		key, s := "software."+name, p.Software[name]
 		if !ids.ValidName(name) {
-			all = append(all, problem{key, "not a valid name of a software"})
+			all = append(all, problem{key, "not a valid name of a software; use small letters, digits and single hyphens"})
 		}
 		for _, wrong := range append(s.problems(), s.containerProblems()...) {
 			all = append(all, problem{key + "." + wrong.key, wrong.text})

@@ -48,7 +48,10 @@ func runtimeOf(image string) (string, error) {
 	switch {
 	case err == nil:
 		return policy.Apptainer, nil
-	case filepath.IsAbs(image) || strings.HasPrefix(image, ".") || strings.HasSuffix(image, ".sif"):
+	case strings.Contains(image, "://"):
+		return "", fmt.Errorf("%s is an address; fetch the image with apptainer pull or podman pull, and name that", image)
+	case filepath.IsAbs(image) || strings.HasPrefix(image, ".") ||
+		slices.Contains([]string{".sif", ".simg", ".img"}, filepath.Ext(image)):
 		return "", fmt.Errorf("find the image: %w", err)
 	}
 	return policy.Podman, nil
@@ -104,23 +107,18 @@ func PinModules(s *policy.Software, loaded string) {
 	}
 }
 
-// NamedVersion returns the version of the conda package with the name of a software, or of the module with that name,
-// or else of the last module. It is empty if there is none. The modules of a container only provide its runtime.
+// NamedVersion returns the version of the conda package or of the module with the name of a software. It is empty if
+// there is none. The modules of a container only provide its runtime.
 func NamedVersion(name string, s policy.Software) string {
 	if s.Conda != "" {
 		return condaVersion(s.Conda, name)
 	}
-	if len(s.Modules) == 0 || s.Container != "" {
-		return ""
-	}
-	module := s.Modules[len(s.Modules)-1]
-	for _, m := range s.Modules {
-		if strings.EqualFold(filepath.Base(filepath.Dir(m)), name) {
-			module = m
+	for _, module := range s.Modules {
+		version := filepath.Base(module)
+		if s.Container == "" && strings.EqualFold(filepath.Base(filepath.Dir(module)), name) &&
+			strings.ContainsAny(version, "0123456789") {
+			return version
 		}
-	}
-	if version := filepath.Base(module); version != module && strings.ContainsAny(version, "0123456789") {
-		return version
 	}
 	return ""
 }

@@ -97,7 +97,7 @@ func TestNamedVersion(t *testing.T) {
 	}{
 		{policy.Software{Conda: prefix, Modules: []string{"cuda/12"}}, "7.1"},
 		{policy.Software{Modules: []string{"gcc/12", "apps/Sky/2.1", "cuda/12"}}, "2.1"},
-		{policy.Software{Modules: []string{"gcc/12", "other/4"}}, "4"},
+		{policy.Software{Modules: []string{"gcc/12", "other/4"}}, ""},
 		{policy.Software{Modules: []string{"apps/sky"}}, ""},
 		{policy.Software{Modules: []string{"apptainer/1.4"}, Container: policy.Apptainer}, ""},
 	} {

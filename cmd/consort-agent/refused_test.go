@@ -46,7 +46,7 @@ func TestRuleThatSlurmRefuses(t *testing.T) {
 	node := strings.TrimSpace(w.cluster.Run("sinfo", "--noheader", "--partition=main", "--format=%N"))
 	w.cluster.Run("scontrol", "update", "NodeName="+node, "AvailableFeatures=avx512", "ActiveFeatures=avx512")
 	out, _ := runCommandLine(t, w.program, "doctor", "--config", s.config)
-	if !strings.Contains(out, "ok       trial job") || !strings.Contains(out, "ok       two tasks") {
+	if !strings.Contains(out, "ok       trial job") || !strings.Contains(out, "both ran") {
 		t.Errorf("after the correction, want that both trial jobs run:\n%s", out)
 	}
 	waitProblem(false)

@@ -38,6 +38,7 @@ type softwareFlags struct {
 	configFile string
 	variables  []string
 	where      policy.Rule // of the trial job
+	gpus       int         // of the trial job
 	wait       time.Duration
 }
 
@@ -51,7 +52,7 @@ table [software.NAME] to policy.toml, with the version and the image's digest.
 NAME is what definitions call the software. If the trial fails, nothing changes.
 
 The trial runs COMMAND, which must succeed and print the version. Without it, the
-version is that of the module or of the conda package NAME, or what
+version is that of the module NAME or of the conda package NAME, or what
 "NAME --version" prints.
 
 Run this as the agent's account. If that account cannot change the policy, the
@@ -90,6 +91,7 @@ func (f *softwareFlags) addTo(cmd *cobra.Command) {
 	set.BoolVar(&f.Replace, "replace", false, "replace the table if the policy has one for NAME")
 	set.StringVar(&f.where.Partition, "partition", "", "partition of the trial job (default: as in the first rule)")
 	set.StringVar(&f.where.Account, "account", "", "account of the trial job (default: as in the first rule)")
+	set.Var(flagvalue.Whole(&f.gpus, 0), "gpus", "number of GPUs of the trial job")
 	set.Var(flagvalue.Duration(&f.wait, 5*time.Minute), "wait",
 		"maximum `TIME` for the trial job, with its time in the queue")
 }
@@ -169,6 +171,7 @@ func (f *softwareFlags) complete(ctx context.Context) (err error) {
 // trial returns the trial job. It runs where the jobs of the first rule do, unless flags name another place.
 func (f *softwareFlags) trial(p *policy.Policy, command []string) agent.Trial {
 	t := agent.Trial{Policy: p, Software: f.Name, Command: command}
+	t.Resources.GPUs = f.gpus
 	if len(p.Allow) > 0 {
 		t.Placement = agent.PlacementOf(&p.Allow[0])
 	}
@@ -185,6 +188,9 @@ func (f *softwareFlags) hint(err error) string {
 	for _, h := range []struct{ sign, advice string }{
 		{"/dev/fuse", "The node cannot mount the image. Add --option=--unsquash, or use an image that is a folder."},
 		{"command module is missing", "Name the script that defines it with --modules-init."},
+		{"is no conda environment", `--conda needs the folder of the environment, which "conda env list" shows.`},
+		{"image not known", "Jobs look for Podman's images below the account's home folder. If they are elsewhere, " +
+			"add --env XDG_DATA_HOME=FOLDER."},
 		{"cannot be loaded", `Jobs read no profile. If you need "module use FOLDER", add --env MODULEPATH=FOLDER.`},
 	} {
 		if strings.Contains(err.Error(), h.sign) {
@@ -199,17 +205,18 @@ func (f *softwareFlags) write(out io.Writer, path string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "The trial job got the software. Its table:\n\n%s\n", text)
+	fmt.Fprintf(out, "The trial job ran with this table:\n\n%s\n", text)
 	if f.Table.Version == "" {
-		fmt.Fprintln(out, "No version was found. To set one, repeat the command with --replace and --version.")
+		fmt.Fprintf(out, "No version of %s was found, so it may be missing there. To check that, repeat the command with\n"+
+			"--replace, and after -- a command that prints the version. --version sets it without a check.\n", f.Name)
+	}
+	if f.ModulesInit != "" {
+		fmt.Fprintf(out, "All modules of the policy use the line at its top: modules_init = %q\n", f.ModulesInit)
 	}
 
 	err = f.Add(path)
 	if errors.Is(err, allow.ErrNotOwner) {
 		fmt.Fprintf(out, "The owner of %s can add this table, in place of an older one.\n", path)
-		if f.ModulesInit != "" {
-			fmt.Fprintf(out, "The top of the file needs: modules_init = %q\n", f.ModulesInit)
-		}
 	}
 	if err != nil {
 		return err

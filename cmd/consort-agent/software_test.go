@@ -277,7 +277,7 @@ func (s *softwareSite) queue(name string, r siteapi.Resources, script string) *s
 	lease := s.Lease(map[string]string{definition.MainFile: text, "run.sh": startTask + script})
 	lease.Resources, lease.Owner = r, strings.ToLower(rand.Text()) // jobs of different owners form no arrays
 	if script == savesAtLimit {
-		lease.RunLimitSeconds = 25
+		lease.RunLimitSeconds = 50 // with the start of launcher and container on a busy machine
 	}
 	return &softwareJob{s, s.Queue(lease), r.Tasks}
 }
@@ -343,7 +343,7 @@ func awaitNoProcess(t *testing.T, dir string) {
 }
 
 func (j *softwareJob) checkSaved(t *testing.T) {
-	j.check(t, "the job reached its run limit of 25s", "saved\n")
+	j.check(t, "the job reached its run limit of 50s", "saved\n")
 }
 
 func (s *softwareSite) testContainer(t *testing.T, name string) {

@@ -47,6 +47,7 @@ func TestLimitsOfPartition(t *testing.T) {
 		{Cores: 7}:              "8 cores are over its limit of 7",
 		{GPUs: 1}:               "2 GPUs are over its limit of 1",
 		{MemoryBytes: 15 * gib}: "memory 16 GiB is over its limit of 15 GiB",
+		{CoreMemoryBytes: gib}:  "",
 	} {
 		poll := site(siteapi.AcceptRule{})
 		poll.Capabilities.Limits = limits
@@ -58,6 +59,20 @@ func TestLimitsOfPartition(t *testing.T) {
 			if change, ok := ChangeFor(reason, job, &definition.Limits{}); ok {
 				t.Errorf("the user reads %q, want no advice to ask for less", change.Text(job))
 			}
+		}
+	}
+}
+
+// TestMemoryComesWithCores: three tasks can have only six of eight cores, and so only their memory.
+func TestMemoryComesWithCores(t *testing.T) {
+	poll := site(siteapi.AcceptRule{})
+	poll.Capabilities.Limits.CoreMemoryBytes = 2 * gib
+	for tasks, want := range map[int]string{
+		2: "", 3: "memory 15 GiB is over its limit of 12 GiB on one node for this number of tasks",
+	} {
+		job := needsOf(siteapi.Resources{Tasks: tasks, MemoryBytes: 15 * gib}, 60)
+		if got := textOf(job.Refusal(&Site{Poll: poll})); got != want {
+			t.Errorf("%d tasks: got %q, want %q", tasks, got, want)
 		}
 	}
 }

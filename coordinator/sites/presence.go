@@ -321,7 +321,7 @@ type Status struct {
 	Problem      string   // the site's message why it accepts no jobs, or ""
 	Tags         []string // words by which users choose sites
 	Unprotected  string   // what jobs can do with the site's key and policy, or ""
-	Paused       []string // the site's messages why some of its rules get no jobs
+	BlockedRules []string // the site's messages why some of its rules get no jobs
 }
 
 // status returns the status of a site from its polls. It is empty if the site has not polled since this process was
@@ -336,18 +336,18 @@ func (p *Presence) status(name string) Status {
 	return Status{
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Batch: st.poll.BatchSystem,
 		Total: st.poll.Total, Free: st.free, Problem: st.poll.Problem, Tags: st.poll.Tags,
-		Unprotected: st.poll.Unprotected, Paused: pausedRules(&st.poll),
+		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 	}
 }
 
-// maxPaused is how many different problems of a site's rules are shown.
-const maxPaused = 20
+// maxBlocked is how many different problems of a site's rules are shown.
+const maxBlocked = 20
 
-// pausedRules returns the different problems of a site's rules, except the problem of the whole site.
-func pausedRules(poll *siteapi.PollRequest) (all []string) {
+// blockedRules returns the different problems of a site's rules, except the problem of the whole site.
+func blockedRules(poll *siteapi.PollRequest) (all []string) {
 	for i := range poll.Accepts {
 		text := poll.Accepts[i].Problem
-		if text != "" && text != poll.Problem && len(all) < maxPaused && !slices.Contains(all, text) {
+		if text != "" && text != poll.Problem && len(all) < maxBlocked && !slices.Contains(all, text) {
 			all = append(all, text)
 		}
 	}

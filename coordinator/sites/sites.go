@@ -257,9 +257,10 @@ func (s *Service) CountsJobs(p auth.Principal) bool {
 	return s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster) == nil
 }
 
-// Manages reports whether p is an operator, or an administrator of the site.
-func (s *Service) Manages(p auth.Principal, site string) bool {
-	return s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(site)) == nil
+// SeesWeaknesses reports whether p may know that a site is not protected: as an operator, an auditor, or an
+// administrator of the site. Others could misuse it.
+func (s *Service) SeesWeaknesses(p auth.Principal, site string) bool {
+	return s.CountsJobs(p) || s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(site)) == nil
 }
 
 // List returns every site, by name.

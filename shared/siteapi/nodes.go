@@ -15,6 +15,23 @@ type JobLimits struct {
 	Cores       int   `json:"cores,omitempty"`       // most cores
 	GPUs        int   `json:"gpus,omitempty"`        // most GPUs
 	MemoryBytes int64 `json:"memoryBytes,omitempty"` // most memory
+
+	// CoreMemoryBytes is the most memory for each core. The tasks of a job that needs more get more cores, all equally.
+	CoreMemoryBytes int64 `json:"coreMemoryBytes,omitempty"`
+}
+
+// memoryOf returns the most bytes that some tasks can get on a node with some cores. 0: there is no such limit.
+func (l JobLimits) memoryOf(tasks, cores int) int64 {
+	tasks = max(1, tasks)
+	return int64(cores/tasks*tasks) * l.CoreMemoryBytes
+}
+
+// Lower returns the lower of two limits, of which 0 is none.
+func Lower[T ~int | ~int64](a, b T) T {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 // MaxKinds is how many kinds of nodes a site reports for one partition.
@@ -24,6 +41,7 @@ const MaxKinds = 32
 type Demand struct {
 	Total      Capacity // of all nodes together
 	Nodes      int      // at least 1
+	NodeTasks  int      // on each node
 	NodeCores  int      // on each node
 	NodeGPUs   int      // on each node
 	NodeMemory int64    // bytes on each node
@@ -31,7 +49,7 @@ type Demand struct {
 
 // Demand returns what a job with these resources needs from the nodes of a site.
 func (r Resources) Demand() Demand {
-	return Demand{r.Total(), max(1, r.Nodes), r.NodeCores(), r.NodeGPUs(), r.MemoryBytes}
+	return Demand{r.Total(), max(1, r.Nodes), r.nodeTasks(), r.NodeCores(), r.NodeGPUs(), r.MemoryBytes}
 }
 
 // Resource is something of which a site can have too little.
@@ -61,11 +79,12 @@ func (c *Capabilities) Shortage(d Demand) Shortage {
 		return Shortage{Of: GPUs, Need: int64(total.GPUs), Limit: int64(c.GPUs)}
 	}
 	for _, s := range [...]Shortage{
-		{Of: Nodes, Need: int64(d.Nodes), Limit: int64(limits.Nodes)},
-		{Of: Nodes, Need: int64(d.Nodes), Limit: int64(max(1, c.Nodes))},
+		{Of: Nodes, Need: int64(d.Nodes), Limit: int64(Lower(limits.Nodes, max(1, c.Nodes)))},
 		{Of: Cores, Need: int64(d.NodeCores), Limit: int64(c.NodeCores), OnNode: true},
 		{Of: GPUs, Need: int64(d.NodeGPUs), Limit: int64(c.NodeGPUs), OnNode: true},
 		{Of: Memory, Need: d.NodeMemory, Limit: c.NodeMemoryBytes, OnNode: true},
+		{Of: Memory, Need: d.NodeMemory, Limit: limits.memoryOf(d.NodeTasks, c.NodeCores), OnNode: true,
+			Among: "for this number of tasks"},
 		{Of: Cores, Need: int64(total.Cores), Limit: int64(limits.Cores)},
 		{Of: GPUs, Need: int64(total.GPUs), Limit: int64(limits.GPUs)},
 		{Of: Memory, Need: total.MemoryBytes, Limit: limits.MemoryBytes},
@@ -77,11 +96,11 @@ func (c *Capabilities) Shortage(d Demand) Shortage {
 	if d.Nodes < limits.MinNodes {
 		return Shortage{Of: Nodes, Need: int64(d.Nodes), Limit: int64(limits.MinNodes)}
 	}
-	return shortageOfKinds(c.Kinds[:min(len(c.Kinds), MaxKinds)], d)
+	return shortageOfKinds(c.Kinds[:min(len(c.Kinds), MaxKinds)], limits, d)
 }
 
 // shortageOfKinds finds a job for which one node has enough GPUs and another one enough memory, but none has both.
-func shortageOfKinds(kinds []NodeKind, d Demand) Shortage {
+func shortageOfKinds(kinds []NodeKind, limits JobLimits, d Demand) Shortage {
 	var cores, memory, nodes int64 // the most, among the nodes that have the GPUs, also the cores, also the memory
 	for _, k := range kinds {
 		if k.GPUs < d.NodeGPUs {
@@ -90,6 +109,7 @@ func shortageOfKinds(kinds []NodeKind, d Demand) Shortage {
 		if cores = max(cores, int64(k.Cores)); k.Cores < d.NodeCores {
 			continue
 		}
+		k.MemoryBytes = Lower(k.MemoryBytes, limits.memoryOf(d.NodeTasks, k.Cores))
 		if memory = max(memory, k.MemoryBytes); k.MemoryBytes == 0 || k.MemoryBytes >= d.NodeMemory {
 			nodes += int64(k.Count)
 		}

@@ -219,9 +219,9 @@ type Site struct {
 	Added    time.Time `json:"added"`
 	Closed   string    `json:"closed,omitempty"` // the site is drained: a text for users that says so
 
-	// Paused has the reasons why some rules of the site's policy get no jobs at the moment.
-	Paused []string `json:"paused,omitempty"`
-	// Unprotected is what jobs can do with the site's key and policy; only for operators and the site's administrators.
+	// BlockedRules has the reasons why some rules of the site's policy get no jobs at the moment.
+	BlockedRules []string `json:"blockedRules,omitempty"`
+	// Unprotected is what jobs can do with the site's key and policy; not for ordinary users.
 	Unprotected string `json:"unprotected,omitempty"`
 }
 

@@ -100,3 +100,9 @@ func mpiBlock(lines []string) (text string, n int) {
 	text = continued(strings.Split(strings.Join(lines[1:end], "\n"), "\n\n"))
 	return strings.ReplaceAll(text, "\n", " "), end + 1
 }
+
+// lacksPMI matches what Open MPI 4 prints if srun offers it no way to find the other tasks.
+var lacksPMI = regexp.MustCompile(`OMPI was not built with SLURM's PMI support`)
+
+// LacksPMI reports whether standard error shows that the site's launcher does not suit the code's MPI library.
+func LacksPMI(stderr []byte) bool { return lacksPMI.Match(stderr) }

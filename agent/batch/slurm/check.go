@@ -1,8 +1,10 @@
 package slurm
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,8 +70,11 @@ func (s *System) addVersion(ctx context.Context, f *batch.Finding) {
 		f.Problem, f.Fix = a.Err.Error(), "run "+f.Detail+" --version as the agent's user, and correct what it reports"
 		return
 	}
-	f.Detail += ", " + strings.TrimSpace(a.Out)
+	f.Detail += ", " + cmp.Or(versionLine.FindString(a.Out), program.OneLine(f.Subject, a.Out))
 }
+
+// versionLine finds the version among the lines of a site's script.
+var versionLine = regexp.MustCompile(`(?m)^slurm\S* \d\S*`)
 
 const accountingOff = "accounting storage is disabled"
 

@@ -75,7 +75,8 @@ func TestWhatJobsCanUse(t *testing.T) {
 		limits             siteapi.JobLimits
 	}{
 		"reserved cores and memory": {cluster: limits,
-			kinds: kinds{{Count: 2, Cores: 6, GPUs: 2, MemoryBytes: 1800 << 20}}, limits: siteapi.JobLimits{Nodes: 1}},
+			kinds:  kinds{{Count: 2, Cores: 6, GPUs: 2, MemoryBytes: 1800 << 20}},
+			limits: siteapi.JobLimits{Nodes: 1, CoreMemoryBytes: 300 << 20}},
 		"MaxCPUsPerNode and QoS": {cluster: limits, partition: "low",
 			kinds:  kinds{{Count: 2, Cores: 4, GPUs: 2, MemoryBytes: 1800 << 20}},
 			limits: siteapi.JobLimits{Nodes: 1, Cores: 4, MemoryBytes: 1 << 30}},
@@ -83,9 +84,11 @@ func TestWhatJobsCanUse(t *testing.T) {
 			kinds: kinds{{Count: 1, Cores: 6, GPUs: 2, MemoryBytes: 500 << 20}}},
 		"physical cores, other GPUs": {cluster: limits,
 			settings: Settings{CoresOption: physicalCores, GPUsOption: "--gres=gpu:v100"},
-			kinds:    kinds{{Count: 2, Cores: 3, MemoryBytes: 900 << 20}}, limits: siteapi.JobLimits{Nodes: 1}},
+			kinds:    kinds{{Count: 2, Cores: 3, MemoryBytes: 900 << 20}},
+			limits:   siteapi.JobLimits{Nodes: 1, CoreMemoryBytes: 300 << 20}},
 		"only the default memory": {cluster: limits, settings: Settings{MemoryOption: noMemory},
-			kinds: kinds{{Count: 2, Cores: 6, GPUs: 2, MemoryBytes: 1500 << 20}}, limits: siteapi.JobLimits{Nodes: 1}},
+			kinds:  kinds{{Count: 2, Cores: 6, GPUs: 2, MemoryBytes: 1500 << 20}},
+			limits: siteapi.JobLimits{Nodes: 1, CoreMemoryBytes: 250 << 20}},
 		"memory is not known": {cluster: linear, changes: withoutMemory, kinds: kinds{{Count: 2, Cores: 4, GPUs: 2}}},
 		"two kinds, MinNodes": {cluster: linear,
 			changes: []string{"\x1elow", large + large + "\x1elow", "MinNodes=0", "MinNodes=2"},

@@ -166,6 +166,7 @@ func (p *partition) addRules(c configuration, s Settings) {
 		(c.schedulesMemory() || !slices.ContainsFunc(p.nodes, isUnknown))
 	if p.hasMemory && !c.selectsWholeNodes() {
 		p.memoryPerCore, _ = c.memoryOfJobs(p.Name, s)
+		p.Limits.CoreMemoryBytes = int64(p.memoryPerCore) << 20
 	}
 }
 
@@ -226,9 +227,7 @@ func (c configuration) usable(g nodeGroup) (cpus, memory, threads int) {
 // lowest returns the lowest of some limits, of which 0 means none.
 func lowest(limits ...int) (found int) {
 	for _, n := range limits {
-		if n > 0 && (found == 0 || n < found) {
-			found = n
-		}
+		found = siteapi.Lower(found, n)
 	}
 	return found
 }

@@ -137,6 +137,10 @@ var (
 	// failed matches a refusal of sbatch, also if a script around it ends with exit code 0.
 	failed = regexp.MustCompile(`Batch job submission failed|allocation failure`)
 
+	// slurmsVerdict matches Slurm's own words in a refusal. Only these are interpreted, because a site's banner or filter
+	// can have any word, such as "maintenance".
+	slurmsVerdict = regexp.MustCompile(`(?:` + failed.String() + `)[^;]*|\b(?:QOS|Assoc|MaxSubmit)\w+`)
+
 	// noAnswer are messages after which Slurm may have the job.
 	noAnswer = regexp.MustCompile(`(?i)timed out|no answer after|unable to contact|zero bytes|connect|communicat|` +
 		`send failure|receive failure`)
@@ -179,9 +183,15 @@ func submitError(a program.Answer) error {
 	}
 
 	// A site's script may print a refusal to standard output, and may lose the exit code.
-	all := strings.Trim(a.Message+"; "+program.OneLine("sbatch", a.Out), "; ")
+	all := a.Message
+	if !failed.MatchString(all) {
+		all = strings.Trim(all+"; "+program.OneLine("sbatch", a.Out), "; ")
+	}
 	if a.IsComplete && all != "" && (a.Err != nil || failed.MatchString(all)) {
-		a.Message, a.Err = all, errors.New("sbatch: "+all)
+		a.Err = errors.New("sbatch: " + all)
+	}
+	if verdict := slurmsVerdict.FindAllString(all, -1); failed.MatchString(all) {
+		a.Message = strings.Join(verdict, "; ")
 	}
 	return a.SubmitError(noAnswer, notNow)
 }

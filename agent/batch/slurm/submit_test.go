@@ -18,7 +18,11 @@ func TestMessagesOfSbatch(t *testing.T) {
 		"QOSMaxSubmitJobPerUserLimit" + limit:   batch.ErrBusy,
 		"AssocMaxSubmitJobLimit" + limit:        batch.ErrBusy,
 		"QOSMaxWallDurationPerJobLimit" + limit: batch.ErrRejected,
+		"MaxSubmitJobsPerAccount" + limit:       batch.ErrBusy,
 		"QOSMaxCpuPerJobLimit" + limit:          batch.ErrRejected,
+
+		"Maintenance on Friday; " + failed + "Invalid generic resource (gres) specification": batch.ErrRejected,
+		"--mem is disabled; connect to our portal; " + failed + "Unspecified error":          batch.ErrRejected,
 
 		failed + "Required partition not available (inactive or drain)":            batch.ErrBusy,
 		failed + "Protocol authentication error":                                   batch.ErrBusy,
@@ -70,6 +74,8 @@ func TestAnswersOfScripts(t *testing.T) {
 		"echo 'sbatch: Submitted batch job 7' >&2":                      "7",
 		"echo 'sbatch: warning: no time' >&2; echo '7;x' >&2":           "7",
 		"echo 'Submitted batch job 7'; exit 1":                          "7",
+		"echo Maintenance on Friday; echo 'Name a project' >&2; exit 1": "refused the job: sbatch: Name a project",
+		"echo Connect; echo 'allocation failure: No' >&2; exit 1":       "refused the job: sbatch: allocation failure: No",
 		"echo 7 >&2; exit 1":                                            "refused the job: sbatch: 7",
 		`printf '\033[31mName a project\033[0m\n'; exit 1`:              "refused the job: sbatch: Name a project",
 		"echo 'sbatch: error: Batch job submission failed: Denied' >&2": "refused the job: sbatch: Batch job",

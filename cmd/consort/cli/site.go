@@ -79,7 +79,7 @@ func siteProblems(s userapi.Site) (all []string) {
 	case s.Closed != "":
 		all = append(all, ": "+s.Closed)
 	}
-	for _, text := range s.Paused {
+	for _, text := range s.BlockedRules {
 		all = append(all, " has a rule that gets no jobs: "+text)
 	}
 	if s.Unprotected != "" {

@@ -227,7 +227,7 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 		if h.Sites.CountsJobs(request.Principal(c)) {
 			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
 		}
-		if site.RevokedUs == 0 && h.Sites.Manages(request.Principal(c), site.Name) { // others could misuse it
+		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
 			view.Unprotected = clipMessage(h.Sites.Status(site.Name).Unprotected)
 		}
 		list.Sites = append(list.Sites, view)
@@ -253,8 +253,8 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 		site.State = "revoked"
 	case now.Online:
 		site.State, site.Problem = "online", clipMessage(now.Problem)
-		for _, text := range now.Paused {
-			site.Paused = append(site.Paused, clipMessage(text))
+		for _, text := range now.BlockedRules {
+			site.BlockedRules = append(site.BlockedRules, clipMessage(text))
 		}
 	case r.EnrolledUs == 0:
 		site.State = "invited"

@@ -145,8 +145,8 @@ func TestSiteWarnings(t *testing.T) {
 		var list userapi.SiteList
 		err := json.Unmarshal(get(n, user, "/sites").Body, &list)
 		if err != nil || len(list.Sites) != 1 || list.Sites[0].Unprotected != want ||
-			!slices.Equal(list.Sites[0].Paused, []string{"stopped"}) {
-			t.Errorf("%s: %+v, %v; want one paused rule, and unprotected %q", user, list, err, want)
+			!slices.Equal(list.Sites[0].BlockedRules, []string{"stopped"}) {
+			t.Errorf("%s: %+v, %v; want one blocked rule, and unprotected %q", user, list, err, want)
 		}
 	}
 }
