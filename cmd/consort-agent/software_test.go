@@ -81,6 +81,7 @@ func testRealSoftware(t *testing.T, cluster *sitetest.Site) {
 		"tasks in Apptainer": func(t *testing.T) { srun.testFailedTask(t, "folder", oneNode, "master") },
 		"tasks of srun":      func(t *testing.T) { srun.testFailedTask(t, "plain", twoNodes, "1") },
 		"tasks of mpirun":    func(t *testing.T) { mpirun.testFailedTask(t, "plain", oneNode, "1") },
+		"MPI without PMI":    srun.testWithoutPMI,
 		"other success":      srun.testOtherSuccess,
 	} {
 		tests[name] = test
@@ -379,6 +380,13 @@ func (s *softwareSite) testFailedTask(t *testing.T, name string, r siteapi.Resou
 ready
 case `+failing+` in "$rank" | "${APPTAINER_SHARENS_MASTER:+master}") echo "no WCS" >&2; exit 3 ;; esac
 while :; do echo "next step" >&2; sleep 0.2; done`).check(t, "no WCS", "")
+}
+
+// testWithoutPMI: with Slurm's defaults, srun cannot start Debian's Open MPI. That is no mistake of the code.
+func (s *softwareSite) testWithoutPMI(t *testing.T) {
+	s.queue("plain", oneNode, `exec /usr/bin/python3 -c "from mpi4py import MPI"`).check(t, "site "+agenttest.Site+
+		" could not provide the software: srun cannot start its MPI library; its administrator must set batch.mpi in "+
+		"agent.toml", "")
 }
 
 // testOtherSuccess: an exit code that means success ends no other task.
