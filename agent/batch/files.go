@@ -72,7 +72,7 @@ func (t *Tracker) readFiles(j *Job) {
 	if started != nil {
 		note(&j.startedSeen, true)
 		j.evidence.started = started
-		if started.ID != noID {
+		if started.hasID() {
 			j.ref.ID = started.ID
 		}
 	}

@@ -100,6 +100,12 @@ func TestDuplicates(t *testing.T) {
 		}
 
 		s.change("2", func(s *Status) { s.State = Running })
+		w.write(j, StartedFile, "")
+		time.Sleep(time.Minute)
+		if n := s.count("cancel"); n != 0 {
+			t.Errorf("%d cancels before the file started says which one runs", n)
+		}
+
 		w.start(j, "2")
 		w.await("the cancel of the other", time.Minute, func() bool { return s.count("cancel") == 1 })
 		w.await("the right one", time.Minute, func() bool { return j.Verdict().State == Running && j.Ref().ID == "2" })

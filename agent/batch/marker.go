@@ -39,6 +39,9 @@ type Started struct {
 // isComplete reports whether the wrapper has written the whole file. While the disk is full, that can take a while.
 func (s *Started) isComplete() bool { return s != nil && s.Job != "" }
 
+// hasID reports whether the file says which batch job has started. The wrapper makes it first and fills it then.
+func (s *Started) hasID() bool { return s != nil && s.ID != noID }
+
 // Exit is the content of the file exit.
 type Exit struct {
 	Started                  // of the same wrapper

@@ -197,7 +197,7 @@ func (t *Tracker) findLost(ctx context.Context, j *Job) {
 func (j *Job) compare(listed []Status, begun time.Time) {
 	e := &j.evidence
 	real := slices.IndexFunc(listed, func(s Status) bool { return s.ID == j.ref.ID })
-	if e.started != nil && e.started.ID != noID {
+	if e.started.hasID() {
 		real = slices.IndexFunc(listed, func(s Status) bool { return s.ID == e.started.ID })
 	} else if real < 0 && len(listed) > 0 {
 		real = 0
@@ -252,7 +252,7 @@ func (j *Job) noteLive(listed []Status, real int) {
 		}
 		j.live = append(j.live, s.Ref)
 
-		isSurplus := isOver || e.started != nil || e.mustEnd()
+		isSurplus := isOver || e.started.hasID() || e.mustEnd()
 		if i == real { // a wrapper that has written the file exit ends by itself, unless it is in the queue again
 			isSurplus = isOver && (e.exit == nil || s.State.waits())
 		}
