@@ -16,6 +16,7 @@ func TestErase(t *testing.T) {
 	const marker = "marker-of-a-deleted-job"
 	nodes := cluster(t, 3)
 	for _, n := range nodes {
+		n.tune = func(c *Config) { c.ElectionTimeout = 4 * time.Second } // a busy disk must not change the leader
 		n.start(t)
 	}
 	leader := leaderOf(t, nodes)

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // TestMain runs the test binary as a program that stops slowly, if INTERRUPT_TEST_CHILD is set.
@@ -69,6 +70,8 @@ func TestSecondSignalEndsAHangingProgram(t *testing.T) {
 	expect("stopping")
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
+	// Not without a pause: with the race detector, a signal during the change of its handler can crash the child.
+	again := time.Tick(2 * repeatDelay)
 	for {
 		select {
 		case <-ended:
@@ -77,7 +80,7 @@ func TestSecondSignalEndsAHangingProgram(t *testing.T) {
 				t.Errorf("ended with %v, want an interrupt", cmd.ProcessState)
 			}
 			return
-		default:
+		case <-again:
 			cmd.Process.Signal(os.Interrupt)
 		}
 	}

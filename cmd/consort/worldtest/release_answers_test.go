@@ -118,8 +118,11 @@ func withoutCoordinatorVersion(answer string) string {
 // wantAnswers waits until all answers are the old ones. Some need the first reports of the sites.
 func (o *observatory) wantAnswers(want answers) {
 	o.Helper()
+	// Asking everything can take all the time of a wait. So only what differed is asked again, after the sites are back.
+	open := maps.Clone(want)
+	maps.DeleteFunc(open, func(question, answer string) bool { return answerDiff(answer, o.ask(question)) == "" })
 	eventually(o, "the answers are those of the release", func() error {
-		if found := o.differences(want); len(found) > 0 {
+		if found := o.differences(open); len(found) > 0 {
 			return fmt.Errorf("%d of %d differ:\n%.20000s", len(found), len(want), strings.Join(found, "\n"))
 		}
 		return nil
