@@ -199,6 +199,8 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 	real := slices.IndexFunc(listed, func(s Status) bool { return s.ID == j.ref.ID })
 	if e.started.hasID() {
 		real = slices.IndexFunc(listed, func(s Status) bool { return s.ID == e.started.ID })
+	} else if running := slices.IndexFunc(listed, Status.runs); e.started != nil && running >= 0 {
+		real = running
 	} else if real < 0 && len(listed) > 0 {
 		real = 0
 	}
@@ -224,6 +226,8 @@ func (j *Job) compare(listed []Status, begun time.Time) {
 		e.neverRuns = cmp.Or(e.status.Reason, "no reason was given")
 	}
 }
+
+func (s Status) runs() bool { return s.State == Running }
 
 // noteFailedNode ends a job that the queue keeps listing as running on a node that has failed. A short failure does not
 // count: after its own restart, a batch system has not heard of any node yet. The caller holds mu.
