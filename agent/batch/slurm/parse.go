@@ -217,7 +217,9 @@ func parseRecord(f []string) batch.Record {
 		r.Start = parseTime(f[3])
 	}
 	s, cause := state(word, f[8])
-	if s != batch.Ended {
+	// A controller that has lost its state marks all open jobs so. After a cancel by a person, "by" follows.
+	isLost := f[1] == "CANCELLED" && r.Node == ""
+	if s != batch.Ended || isLost {
 		return r
 	}
 

@@ -66,6 +66,13 @@ func TestQueueStates(t *testing.T) {
 	}
 }
 
+func TestHistoryOfLostJob(t *testing.T) {
+	list := parseHistory("2|CANCELLED|0:0|None|1797534195|None assigned|00:00:00||BeginTime|a\n")
+	if len(list) != 1 || list[0].record.Ended {
+		t.Errorf("a waiting job that the controller lost: got %+v, want a record without an end", list)
+	}
+}
+
 func TestHistoryOfRecordedJobs(t *testing.T) {
 	want := map[string]batch.Record{
 		"wall": {Cause: batch.OverRunLimit}, "preempted": {Cause: batch.Preempted}, "exit0": {Cause: batch.Exited},
