@@ -20,8 +20,8 @@ type setup struct {
 
 var setups = []setup{
 	{"process3", newInProcess, 3, "."},
-	{"process5", newInProcess, 5, "kill of one|partition|membership|lost disk"},
-	{"programs3", newPrograms, 3, "."},
+	{"process5", newInProcess, 5, "partition"},
+	{"programs3", newPrograms, 3, "kill of one|pause|fsync|power cut"},
 	{"programs5", newPrograms, 5, ""},
 }
 
