@@ -22,6 +22,9 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
+# The race detector watches these packages only in "make soak". Some mostly compute. The others run whole coordinators
+# in simulated time, where the race detector of Go 1.26 can crash (golang/go#78156).
+export WITHOUT_RACE = ^consort/(coordinator(/(accounts|cluster|filestore|scheduler|state|preview|api/prov))?|shared/prov.*)$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(shell go env GOFLAGS) $(foreach p,$(NORACE),-gcflags=$(p)=-race=false)'
 
 # From this number, the tests with faults make their random choices.
@@ -55,8 +58,8 @@ test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a
 test-all: $(TESTRUN) $(TOOLS)/gotestsum ## all tests, with the race detector; those that are skipped say what they need
 	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
 	@rm -f .cache/test-all.json # root may own it
-	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json -- \
-		$(RACE) -timeout 60m -parallel 4 $(TESTFLAGS) $(PKG) $(ARGS)
+	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json --raw-command -- \
+		scripts/test-all '$(RACE)' '$(PKG)' -timeout 60m -parallel 4 $(TESTFLAGS) $(ARGS)
 
 s3-server: ## versitygw, which the tests of the object store need
 	GOBIN="$(CURDIR)/$(TOOLS)" go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
@@ -64,6 +67,7 @@ s3-server: ## versitygw, which the tests of the object store need
 soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; over an hour
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
+	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race $$(go list ./... | grep -E "$$WITHOUT_RACE")
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMassRemoval ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
