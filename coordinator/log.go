@@ -130,7 +130,7 @@ func (s *Server) publish(events []state.Event) {
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site}
-		if e.Kind == state.JobEvent {
+		if e.Kind == state.JobEvent || e.Kind == state.SweepEvent {
 			out[i].Owner = watch.Owner(e.Owner)
 		}
 		if sftp := s.sftpServer.Load(); e.Kind == state.SiteEvent && sftp != nil && sites.IsRevoked(s.state, e.Site) {

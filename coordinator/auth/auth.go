@@ -194,6 +194,14 @@ func parseBasic(encoded string) (user, password string, ok bool) {
 	return strings.Cut(text, ":")
 }
 
+// ActingFor returns the principal with which the coordinator does later what an owner has asked for.
+func (g *Guard) ActingFor(owner string) Principal {
+	if owner == "" {
+		return g.anonymous()
+	}
+	return OwnerOf(owner)
+}
+
 func (g *Guard) anonymous() Principal {
 	return Principal{Anonymous: true, Unrestricted: g.cfg.AnonymousOperator}
 }

@@ -83,6 +83,11 @@ func Job(j *state.Job) Object {
 	return Object{kind: jobObject, name: j.Owner, gone: j.Deleted, sharing: j.Sharing}
 }
 
+// Sweep returns a sweep as an object. The actions for jobs apply to it.
+func Sweep(s *state.Sweep) Object {
+	return Object{kind: jobObject, name: s.Owner, gone: s.Deleted, sharing: s.Sharing}
+}
+
 // Definition returns a definition as an object. The name is not an alias.
 func Definition(name string) Object { return Object{kind: definitionObject, name: name} }
 

@@ -260,6 +260,58 @@ func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64, 0}
 }
 
+type Value_Type int32
+
+const (
+	Value_TEXT    Value_Type = 0
+	Value_WHOLE   Value_Type = 1
+	Value_NUMBER  Value_Type = 2
+	Value_BOOLEAN Value_Type = 3
+)
+
+// Enum value maps for Value_Type.
+var (
+	Value_Type_name = map[int32]string{
+		0: "TEXT",
+		1: "WHOLE",
+		2: "NUMBER",
+		3: "BOOLEAN",
+	}
+	Value_Type_value = map[string]int32{
+		"TEXT":    0,
+		"WHOLE":   1,
+		"NUMBER":  2,
+		"BOOLEAN": 3,
+	}
+)
+
+func (x Value_Type) Enum() *Value_Type {
+	p := new(Value_Type)
+	*p = x
+	return p
+}
+
+func (x Value_Type) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+}
+
+func (Value_Type) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[4]
+}
+
+func (x Value_Type) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Value_Type.Descriptor instead.
+func (Value_Type) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80, 0}
+}
+
 // Command is the envelope of every entry in the replicated log.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -335,6 +387,12 @@ type Command struct {
 	//	*Command_DeleteDraft
 	//	*Command_FreeAlias
 	//	*Command_GrantSites
+	//	*Command_HoldSweepFiles
+	//	*Command_SaveSweep
+	//	*Command_ChangeSweep
+	//	*Command_PassSweep
+	//	*Command_ResetRows
+	//	*Command_StartRows
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -934,6 +992,60 @@ func (x *Command) GetGrantSites() *GrantSites {
 	return nil
 }
 
+func (x *Command) GetHoldSweepFiles() *HoldSweepFiles {
+	if x != nil {
+		if x, ok := x.Body.(*Command_HoldSweepFiles); ok {
+			return x.HoldSweepFiles
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSaveSweep() *SaveSweep {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SaveSweep); ok {
+			return x.SaveSweep
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetChangeSweep() *ChangeSweep {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ChangeSweep); ok {
+			return x.ChangeSweep
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPassSweep() *PassSweep {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PassSweep); ok {
+			return x.PassSweep
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetResetRows() *ResetRows {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ResetRows); ok {
+			return x.ResetRows
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStartRows() *StartRows {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StartRows); ok {
+			return x.StartRows
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1170,6 +1282,30 @@ type Command_GrantSites struct {
 	GrantSites *GrantSites `protobuf:"bytes,143,opt,name=grant_sites,json=grantSites,proto3,oneof"`
 }
 
+type Command_HoldSweepFiles struct {
+	HoldSweepFiles *HoldSweepFiles `protobuf:"bytes,170,opt,name=hold_sweep_files,json=holdSweepFiles,proto3,oneof"` // these from level 6
+}
+
+type Command_SaveSweep struct {
+	SaveSweep *SaveSweep `protobuf:"bytes,171,opt,name=save_sweep,json=saveSweep,proto3,oneof"`
+}
+
+type Command_ChangeSweep struct {
+	ChangeSweep *ChangeSweep `protobuf:"bytes,172,opt,name=change_sweep,json=changeSweep,proto3,oneof"`
+}
+
+type Command_PassSweep struct {
+	PassSweep *PassSweep `protobuf:"bytes,173,opt,name=pass_sweep,json=passSweep,proto3,oneof"`
+}
+
+type Command_ResetRows struct {
+	ResetRows *ResetRows `protobuf:"bytes,174,opt,name=reset_rows,json=resetRows,proto3,oneof"`
+}
+
+type Command_StartRows struct {
+	StartRows *StartRows `protobuf:"bytes,175,opt,name=start_rows,json=startRows,proto3,oneof"`
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1286,6 +1422,18 @@ func (*Command_FreeAlias) isCommand_Body() {}
 
 func (*Command_GrantSites) isCommand_Body() {}
 
+func (*Command_HoldSweepFiles) isCommand_Body() {}
+
+func (*Command_SaveSweep) isCommand_Body() {}
+
+func (*Command_ChangeSweep) isCommand_Body() {}
+
+func (*Command_PassSweep) isCommand_Body() {}
+
+func (*Command_ResetRows) isCommand_Body() {}
+
+func (*Command_StartRows) isCommand_Body() {}
+
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1300,6 +1448,7 @@ type Result struct {
 	Site          string                 `protobuf:"bytes,9,opt,name=site,proto3" json:"site,omitempty"`                                   // EnrolSite: the site to which the token belongs
 	RefusedJobs   []string               `protobuf:"bytes,10,rep,name=refused_jobs,json=refusedJobs,proto3" json:"refused_jobs,omitempty"` // GrantLeases: jobs that cannot be leased
 	Index         uint64                 `protobuf:"varint,11,opt,name=index,proto3" json:"index,omitempty"`                               // MarkState: of its entry
+	Sweep         string                 `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                               // its id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1409,6 +1558,13 @@ func (x *Result) GetIndex() uint64 {
 		return x.Index
 	}
 	return 0
+}
+
+func (x *Result) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
 }
 
 // LeaderStarted is the first command of a term. When it is applied, the leader accepts commands and reads.
@@ -3064,8 +3220,13 @@ type CreateJob struct {
 	Priority            int32                  `protobuf:"zigzag32,61,opt,name=priority,proto3" json:"priority,omitempty"`           // -10 to 10, among the jobs of its owner; greater is earlier
 	SiteChoice          *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
 	CoordinatorVersion  string                 `protobuf:"bytes,63,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that received the request; from level 3
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// These are from level 6.
+	Row           *RowOfSweep `protobuf:"bytes,170,opt,name=row,proto3" json:"row,omitempty"`                           // only in StartRows
+	Replaces      string      `protobuf:"bytes,171,opt,name=replaces,proto3" json:"replaces,omitempty"`                 // an ended job of the same owner; the new job takes its place, also in a sweep
+	Failure       string      `protobuf:"bytes,172,opt,name=failure,proto3" json:"failure,omitempty"`                   // the job cannot run, and is created in ERROR with this message
+	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // with failure: the job or sweep whose failure is the only cause
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateJob) Reset() {
@@ -3241,6 +3402,34 @@ func (x *CreateJob) GetSiteChoice() *SiteChoice {
 func (x *CreateJob) GetCoordinatorVersion() string {
 	if x != nil {
 		return x.CoordinatorVersion
+	}
+	return ""
+}
+
+func (x *CreateJob) GetRow() *RowOfSweep {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *CreateJob) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
+func (x *CreateJob) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *CreateJob) GetFailedBy() string {
+	if x != nil {
+		return x.FailedBy
 	}
 	return ""
 }
@@ -7045,11 +7234,758 @@ func (x *PutFirst) GetFirst() bool {
 	return false
 }
 
+// Value is a number, a word or a truth value that a code has returned; from level 6.
+type Value struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"` // with all its digits; empty: null
+	Type          Value_Type             `protobuf:"varint,3,opt,name=type,proto3,enum=consort.command.v1.Value_Type" json:"type,omitempty"`
+	Unit          string                 `protobuf:"bytes,4,opt,name=unit,proto3" json:"unit,omitempty"` // if its file has one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Value) Reset() {
+	*x = Value{}
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Value) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Value) ProtoMessage() {}
+
+func (x *Value) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Value.ProtoReflect.Descriptor instead.
+func (*Value) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *Value) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Value) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Value) GetType() Value_Type {
+	if x != nil {
+		return x.Type
+	}
+	return Value_TEXT
+}
+
+func (x *Value) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+// HoldSweepFiles keeps files for rows that have no job yet. They count for the owner's limit. If the owner has no sweep
+// with this name, it creates one that is invisible until SaveSweep.
+type HoldSweepFiles struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // for a new sweep
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Files         []*File                `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"` // at most 200, with only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoldSweepFiles) Reset() {
+	*x = HoldSweepFiles{}
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldSweepFiles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldSweepFiles) ProtoMessage() {}
+
+func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
+func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *HoldSweepFiles) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *HoldSweepFiles) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *HoldSweepFiles) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HoldSweepFiles) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+// SaveSweep creates a sweep, or gives it a new plan. The plan is a stored file with all values and rows, so one small
+// command changes all of them or none.
+type SaveSweep struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner            string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name             string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Generation       uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"` // of the new plan: 1 for the first; CHANGED unless it follows the stored one
+	Plan             *File                  `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`              // only SHA-256 and size
+	Definition       string                 `protobuf:"bytes,6,opt,name=definition,proto3" json:"definition,omitempty"`
+	Version          string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`
+	Digest           string                 `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`
+	Rows             uint32                 `protobuf:"varint,9,opt,name=rows,proto3" json:"rows,omitempty"`       // never fewer than before
+	Sources          []string               `protobuf:"bytes,10,rep,name=sources,proto3" json:"sources,omitempty"` // ids of the sweeps from which it takes inputs row by row
+	Secrets          []*Parameter           `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Notify           string                 `protobuf:"bytes,12,opt,name=notify,proto3" json:"notify,omitempty"`
+	RetentionSeconds int64                  `protobuf:"varint,13,opt,name=retention_seconds,json=retentionSeconds,proto3" json:"retention_seconds,omitempty"` // for how long after its end its files are kept; 0: for ever
+	Varies           string                 `protobuf:"bytes,14,opt,name=varies,proto3" json:"varies,omitempty"`                                              // for lists, such as "image × e_min"
+	DestructionUs    *int64                 `protobuf:"varint,15,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"`    // as in ChangeSweep
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *SaveSweep) Reset() {
+	*x = SaveSweep{}
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveSweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveSweep) ProtoMessage() {}
+
+func (x *SaveSweep) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
+func (*SaveSweep) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *SaveSweep) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *SaveSweep) GetPlan() *File {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *SaveSweep) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetRows() uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *SaveSweep) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *SaveSweep) GetSecrets() []*Parameter {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *SaveSweep) GetNotify() string {
+	if x != nil {
+		return x.Notify
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetRetentionSeconds() int64 {
+	if x != nil {
+		return x.RetentionSeconds
+	}
+	return 0
+}
+
+func (x *SaveSweep) GetVaries() string {
+	if x != nil {
+		return x.Varies
+	}
+	return ""
+}
+
+func (x *SaveSweep) GetDestructionUs() int64 {
+	if x != nil && x.DestructionUs != nil {
+		return *x.DestructionUs
+	}
+	return 0
+}
+
+// ChangeSweep changes a sweep as a whole. PassSweep and ResetRows then change its jobs and rows.
+type ChangeSweep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Abort         bool                   `protobuf:"varint,2,opt,name=abort,proto3" json:"abort,omitempty"`
+	Delete        bool                   `protobuf:"varint,3,opt,name=delete,proto3" json:"delete,omitempty"`
+	DestructionUs *int64                 `protobuf:"varint,4,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"` // of all its jobs; 0: as late as possible
+	Share         *ShareJob              `protobuf:"bytes,5,opt,name=share,proto3" json:"share,omitempty"`                                             // without its id
+	Problem       *string                `protobuf:"bytes,6,opt,name=problem,proto3,oneof" json:"problem,omitempty"`                                   // why rows get no jobs at present
+	ExpireUs      int64                  `protobuf:"varint,7,opt,name=expire_us,json=expireUs,proto3" json:"expire_us,omitempty"`                      // a time that has passed: release its files if they are due by then
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeSweep) Reset() {
+	*x = ChangeSweep{}
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeSweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeSweep) ProtoMessage() {}
+
+func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
+func (*ChangeSweep) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *ChangeSweep) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ChangeSweep) GetAbort() bool {
+	if x != nil {
+		return x.Abort
+	}
+	return false
+}
+
+func (x *ChangeSweep) GetDelete() bool {
+	if x != nil {
+		return x.Delete
+	}
+	return false
+}
+
+func (x *ChangeSweep) GetDestructionUs() int64 {
+	if x != nil && x.DestructionUs != nil {
+		return *x.DestructionUs
+	}
+	return 0
+}
+
+func (x *ChangeSweep) GetShare() *ShareJob {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+func (x *ChangeSweep) GetProblem() string {
+	if x != nil && x.Problem != nil {
+		return *x.Problem
+	}
+	return ""
+}
+
+func (x *ChangeSweep) GetExpireUs() int64 {
+	if x != nil {
+		return x.ExpireUs
+	}
+	return 0
+}
+
+// PassSweep applies ChangeSweep to some more jobs and files of a sweep. It is repeated until the result is done.
+type PassSweep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PassSweep) Reset() {
+	*x = PassSweep{}
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PassSweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PassSweep) ProtoMessage() {}
+
+func (x *PassSweep) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
+func (*PassSweep) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *PassSweep) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// ResetRows takes outdated jobs out of their rows, and aborts them if they have not ended. These rows get new jobs. In
+// a sweep that is being aborted, it marks rows without a job as aborted instead.
+type ResetRows struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // of the sweep; CHANGED if it has another one
+	Rows          []*ResetRows_Row       `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
+	Settled       bool                   `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"` // no other row is outdated, here or in the sweeps that take inputs from this one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetRows) Reset() {
+	*x = ResetRows{}
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetRows) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetRows) ProtoMessage() {}
+
+func (x *ResetRows) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
+func (*ResetRows) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *ResetRows) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ResetRows) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ResetRows) GetRows() []*ResetRows_Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *ResetRows) GetSettled() bool {
+	if x != nil {
+		return x.Settled
+	}
+	return false
+}
+
+// StartRows creates the jobs of some rows that have none.
+type StartRows struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"` // as in ResetRows
+	Jobs          []*CreateJob           `protobuf:"bytes,3,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartRows) Reset() {
+	*x = StartRows{}
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartRows) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartRows) ProtoMessage() {}
+
+func (x *StartRows) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
+func (*StartRows) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *StartRows) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *StartRows) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *StartRows) GetJobs() []*CreateJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// RowOfSweep is the row for which a job is created.
+type RowOfSweep struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	From          []*RowOfSweep_Source   `protobuf:"bytes,3,rep,name=from,proto3" json:"from,omitempty"` // the rows of other sweeps from which it takes inputs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowOfSweep) Reset() {
+	*x = RowOfSweep{}
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowOfSweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowOfSweep) ProtoMessage() {}
+
+func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
+func (*RowOfSweep) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *RowOfSweep) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RowOfSweep) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RowOfSweep) GetFrom() []*RowOfSweep_Source {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+type ResetRows_Row struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // of its record, 0 if it has none; a row that has got another job since stays
+	Job           string                 `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetRows_Row) Reset() {
+	*x = ResetRows_Row{}
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetRows_Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetRows_Row) ProtoMessage() {}
+
+func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
+func (*ResetRows_Row) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85, 0}
+}
+
+func (x *ResetRows_Row) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *ResetRows_Row) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ResetRows_Row) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+type RowOfSweep_Source struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`
+	Index         uint32                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Job           string                 `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"` // empty if the row was aborted without one; CHANGED if it has another one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowOfSweep_Source) Reset() {
+	*x = RowOfSweep_Source{}
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowOfSweep_Source) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowOfSweep_Source) ProtoMessage() {}
+
+func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
+func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87, 0}
+}
+
+func (x *RowOfSweep_Source) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
+}
+
+func (x *RowOfSweep_Source) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *RowOfSweep_Source) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
 var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x89 \n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xa5#\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -7134,8 +8070,18 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"free_alias\x18\x8e\x01 \x01(\v2\x1d.consort.command.v1.FreeAliasH\x00R\tfreeAlias\x12B\n" +
 	"\vgrant_sites\x18\x8f\x01 \x01(\v2\x1e.consort.command.v1.GrantSitesH\x00R\n" +
-	"grantSitesB\x06\n" +
-	"\x04bodyJ\x04\b(\x10)\"\x82\x04\n" +
+	"grantSites\x12O\n" +
+	"\x10hold_sweep_files\x18\xaa\x01 \x01(\v2\".consort.command.v1.HoldSweepFilesH\x00R\x0eholdSweepFiles\x12?\n" +
+	"\n" +
+	"save_sweep\x18\xab\x01 \x01(\v2\x1d.consort.command.v1.SaveSweepH\x00R\tsaveSweep\x12E\n" +
+	"\fchange_sweep\x18\xac\x01 \x01(\v2\x1f.consort.command.v1.ChangeSweepH\x00R\vchangeSweep\x12?\n" +
+	"\n" +
+	"pass_sweep\x18\xad\x01 \x01(\v2\x1d.consort.command.v1.PassSweepH\x00R\tpassSweep\x12?\n" +
+	"\n" +
+	"reset_rows\x18\xae\x01 \x01(\v2\x1d.consort.command.v1.ResetRowsH\x00R\tresetRows\x12?\n" +
+	"\n" +
+	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRowsB\x06\n" +
+	"\x04bodyJ\x04\b(\x10)\"\x99\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x10\n" +
@@ -7150,7 +8096,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\t \x01(\tR\x04site\x12!\n" +
 	"\frefused_jobs\x18\n" +
 	" \x03(\tR\vrefusedJobs\x12\x14\n" +
-	"\x05index\x18\v \x01(\x04R\x05index\"\xcf\x01\n" +
+	"\x05index\x18\v \x01(\x04R\x05index\x12\x15\n" +
+	"\x05sweep\x18\xaa\x01 \x01(\tR\x05sweep\"\xcf\x01\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\r\n" +
 	"\tNOT_FOUND\x10\x01\x12\x11\n" +
@@ -7314,7 +8261,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xb3\x06\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xbc\a\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -7342,7 +8289,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bpriority\x18= \x01(\x11R\bpriority\x12?\n" +
 	"\vsite_choice\x18> \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12/\n" +
-	"\x13coordinator_version\x18? \x01(\tR\x12coordinatorVersion\"\xd3\x04\n" +
+	"\x13coordinator_version\x18? \x01(\tR\x12coordinatorVersion\x121\n" +
+	"\x03row\x18\xaa\x01 \x01(\v2\x1e.consort.command.v1.RowOfSweepR\x03row\x12\x1b\n" +
+	"\breplaces\x18\xab\x01 \x01(\tR\breplaces\x12\x19\n" +
+	"\afailure\x18\xac\x01 \x01(\tR\afailure\x12\x1c\n" +
+	"\tfailed_by\x18\xad\x01 \x01(\tR\bfailedBy\"\xd3\x04\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +
@@ -7675,7 +8626,80 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"byOperator\"0\n" +
 	"\bPutFirst\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
-	"\x05first\x18\x02 \x01(\bR\x05firstB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
+	"\x05first\x18\x02 \x01(\bR\x05first\"\xad\x01\n" +
+	"\x05Value\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x122\n" +
+	"\x04type\x18\x03 \x01(\x0e2\x1e.consort.command.v1.Value.TypeR\x04type\x12\x12\n" +
+	"\x04unit\x18\x04 \x01(\tR\x04unit\"4\n" +
+	"\x04Type\x12\b\n" +
+	"\x04TEXT\x10\x00\x12\t\n" +
+	"\x05WHOLE\x10\x01\x12\n" +
+	"\n" +
+	"\x06NUMBER\x10\x02\x12\v\n" +
+	"\aBOOLEAN\x10\x03\"z\n" +
+	"\x0eHoldSweepFiles\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12.\n" +
+	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xe8\x03\n" +
+	"\tSaveSweep\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x04 \x01(\x04R\n" +
+	"generation\x12,\n" +
+	"\x04plan\x18\x05 \x01(\v2\x18.consort.command.v1.FileR\x04plan\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x06 \x01(\tR\n" +
+	"definition\x12\x18\n" +
+	"\aversion\x18\a \x01(\tR\aversion\x12\x16\n" +
+	"\x06digest\x18\b \x01(\tR\x06digest\x12\x12\n" +
+	"\x04rows\x18\t \x01(\rR\x04rows\x12\x18\n" +
+	"\asources\x18\n" +
+	" \x03(\tR\asources\x127\n" +
+	"\asecrets\x18\v \x03(\v2\x1d.consort.command.v1.ParameterR\asecrets\x12\x16\n" +
+	"\x06notify\x18\f \x01(\tR\x06notify\x12+\n" +
+	"\x11retention_seconds\x18\r \x01(\x03R\x10retentionSeconds\x12\x16\n" +
+	"\x06varies\x18\x0e \x01(\tR\x06varies\x12*\n" +
+	"\x0edestruction_us\x18\x0f \x01(\x03H\x00R\rdestructionUs\x88\x01\x01B\x11\n" +
+	"\x0f_destruction_us\"\x86\x02\n" +
+	"\vChangeSweep\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05abort\x18\x02 \x01(\bR\x05abort\x12\x16\n" +
+	"\x06delete\x18\x03 \x01(\bR\x06delete\x12*\n" +
+	"\x0edestruction_us\x18\x04 \x01(\x03H\x00R\rdestructionUs\x88\x01\x01\x122\n" +
+	"\x05share\x18\x05 \x01(\v2\x1c.consort.command.v1.ShareJobR\x05share\x12\x1d\n" +
+	"\aproblem\x18\x06 \x01(\tH\x01R\aproblem\x88\x01\x01\x12\x1b\n" +
+	"\texpire_us\x18\a \x01(\x03R\bexpireUsB\x11\n" +
+	"\x0f_destruction_usB\n" +
+	"\n" +
+	"\b_problem\"\x1b\n" +
+	"\tPassSweep\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xd1\x01\n" +
+	"\tResetRows\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x125\n" +
+	"\x04rows\x18\x03 \x03(\v2!.consort.command.v1.ResetRows.RowR\x04rows\x12\x18\n" +
+	"\asettled\x18\x04 \x01(\bR\asettled\x1aG\n" +
+	"\x03Row\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\rR\x05index\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x10\n" +
+	"\x03job\x18\x03 \x01(\tR\x03job\"j\n" +
+	"\tStartRows\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x121\n" +
+	"\x04jobs\x18\x03 \x03(\v2\x1d.consort.command.v1.CreateJobR\x04jobs\"\xb9\x01\n" +
+	"\n" +
+	"RowOfSweep\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x129\n" +
+	"\x04from\x18\x03 \x03(\v2%.consort.command.v1.RowOfSweep.SourceR\x04from\x1aF\n" +
+	"\x06Source\x12\x14\n" +
+	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\rR\x05index\x12\x10\n" +
+	"\x03job\x18\x03 \x01(\tR\x03jobB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
 
 var (
 	file_coordinator_command_command_proto_rawDescOnce sync.Once
@@ -7689,198 +8713,224 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
 	(Input_Source)(0),               // 2: consort.command.v1.Input.Source
 	(SetAccess_Kind)(0),             // 3: consort.command.v1.SetAccess.Kind
-	(*Command)(nil),                 // 4: consort.command.v1.Command
-	(*Result)(nil),                  // 5: consort.command.v1.Result
-	(*LeaderStarted)(nil),           // 6: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),           // 7: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),            // 8: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),              // 9: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),               // 10: consort.command.v1.AdmitNode
-	(*Node)(nil),                    // 11: consort.command.v1.Node
-	(*RemoveNode)(nil),              // 12: consort.command.v1.RemoveNode
-	(*MarkState)(nil),               // 13: consort.command.v1.MarkState
-	(*RecordBackup)(nil),            // 14: consort.command.v1.RecordBackup
-	(*Comparison)(nil),              // 15: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 16: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 17: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 18: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),             // 19: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),               // 20: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),              // 21: consort.command.v1.GrantSites
-	(*Migrate)(nil),                 // 22: consort.command.v1.Migrate
-	(*Parameter)(nil),               // 23: consort.command.v1.Parameter
-	(*Input)(nil),                   // 24: consort.command.v1.Input
-	(*Folder)(nil),                  // 25: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 26: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 27: consort.command.v1.Resources
-	(*Retry)(nil),                   // 28: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 29: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 30: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 31: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 32: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 33: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 34: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 35: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 36: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 37: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 38: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 39: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 40: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 41: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 42: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 43: consort.command.v1.Fragment
-	(*Software)(nil),                // 44: consort.command.v1.Software
-	(*Config)(nil),                  // 45: consort.command.v1.Config
-	(*Facts)(nil),                   // 46: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 47: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 48: consort.command.v1.File
-	(*StageManifest)(nil),           // 49: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 50: consort.command.v1.Output
-	(*Commit)(nil),                  // 51: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 52: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 53: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 54: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 55: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 56: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 57: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 58: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 59: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 60: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 61: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 62: consort.command.v1.Names
-	(*SaveUser)(nil),                // 63: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 64: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 65: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 66: consort.command.v1.AddToken
-	(*RevokeToken)(nil),             // 67: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 68: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 69: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 70: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 71: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 72: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 73: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 74: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 75: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 76: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 77: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 78: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 79: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 80: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 81: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 82: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 83: consort.command.v1.PutFirst
+	(Value_Type)(0),                 // 4: consort.command.v1.Value.Type
+	(*Command)(nil),                 // 5: consort.command.v1.Command
+	(*Result)(nil),                  // 6: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 7: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 8: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 9: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 10: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 11: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 12: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 13: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 14: consort.command.v1.MarkState
+	(*RecordBackup)(nil),            // 15: consort.command.v1.RecordBackup
+	(*Comparison)(nil),              // 16: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 17: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 18: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 19: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),             // 20: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),               // 21: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),              // 22: consort.command.v1.GrantSites
+	(*Migrate)(nil),                 // 23: consort.command.v1.Migrate
+	(*Parameter)(nil),               // 24: consort.command.v1.Parameter
+	(*Input)(nil),                   // 25: consort.command.v1.Input
+	(*Folder)(nil),                  // 26: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 27: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 28: consort.command.v1.Resources
+	(*Retry)(nil),                   // 29: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 30: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 31: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 32: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 33: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 34: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 35: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 36: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 37: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 38: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 39: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 40: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 41: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 42: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 43: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 44: consort.command.v1.Fragment
+	(*Software)(nil),                // 45: consort.command.v1.Software
+	(*Config)(nil),                  // 46: consort.command.v1.Config
+	(*Facts)(nil),                   // 47: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 48: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 49: consort.command.v1.File
+	(*StageManifest)(nil),           // 50: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 51: consort.command.v1.Output
+	(*Commit)(nil),                  // 52: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 53: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 54: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 55: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 56: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 57: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 58: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 59: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 60: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 61: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 62: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 63: consort.command.v1.Names
+	(*SaveUser)(nil),                // 64: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 65: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 66: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 67: consort.command.v1.AddToken
+	(*RevokeToken)(nil),             // 68: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 69: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 70: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 71: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 72: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 73: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 74: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 75: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 76: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 77: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 78: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 79: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 80: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 81: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 82: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 83: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 84: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 85: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 86: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 87: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 88: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 89: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 90: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 91: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 92: consort.command.v1.RowOfSweep
+	(*ResetRows_Row)(nil),           // 93: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 94: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	6,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	7,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	9,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	10, // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	11, // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	12, // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	8,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	13, // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	15, // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	14, // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	17, // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	18, // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	30, // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	31, // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	32, // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	33, // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	34, // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	35, // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	36, // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	37, // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	47, // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	49, // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	51, // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	52, // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	54, // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	39, // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	55, // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	56, // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	57, // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	58, // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	59, // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	26, // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	60, // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	61, // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	63, // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	64, // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	65, // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	66, // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	67, // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	68, // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	72, // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	73, // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	74, // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	71, // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	79, // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	80, // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	81, // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	69, // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	70, // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	75, // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	76, // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	78, // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	82, // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	83, // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	22, // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	19, // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	20, // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	21, // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	0,  // 58: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	8,  // 59: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	16, // 60: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	23, // 61: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,  // 62: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,  // 63: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	25, // 64: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	48, // 65: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	23, // 66: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	24, // 67: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	27, // 68: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	28, // 69: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	29, // 70: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	23, // 71: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	24, // 72: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	27, // 73: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	29, // 74: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	38, // 75: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	40, // 76: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	41, // 77: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	42, // 78: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	44, // 79: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	45, // 80: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	46, // 81: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	48, // 82: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	53, // 83: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	46, // 84: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	43, // 85: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	46, // 86: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	43, // 87: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	53, // 88: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	50, // 89: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	46, // 90: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	43, // 91: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	53, // 92: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	62, // 93: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	62, // 94: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,  // 95: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	77, // 96: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,  // 97: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	98, // [98:98] is the sub-list for method output_type
-	98, // [98:98] is the sub-list for method input_type
-	98, // [98:98] is the sub-list for extension type_name
-	98, // [98:98] is the sub-list for extension extendee
-	0,  // [0:98] is the sub-list for field type_name
+	7,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	8,   // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	10,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	11,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	12,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	13,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	9,   // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	14,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	16,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	15,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	18,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	19,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	31,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	32,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	33,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	34,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	35,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	36,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	37,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	38,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	48,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	50,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	52,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	53,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	55,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	40,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	56,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	57,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	58,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	59,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	60,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	27,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	61,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	62,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	64,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	65,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	66,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	67,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	68,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	69,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	73,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	74,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	75,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	72,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	80,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	81,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	82,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	70,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	71,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	76,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	77,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	79,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	83,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	84,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	23,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	20,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	21,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	22,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	86,  // 58: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	87,  // 59: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	88,  // 60: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	89,  // 61: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	90,  // 62: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	91,  // 63: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	0,   // 64: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	9,   // 65: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	17,  // 66: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	24,  // 67: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,   // 68: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,   // 69: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	26,  // 70: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	49,  // 71: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	24,  // 72: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	25,  // 73: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 74: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	29,  // 75: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	30,  // 76: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	92,  // 77: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	24,  // 78: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	25,  // 79: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	28,  // 80: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	30,  // 81: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	39,  // 82: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	41,  // 83: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	42,  // 84: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	43,  // 85: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	45,  // 86: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	46,  // 87: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	47,  // 88: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	49,  // 89: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	54,  // 90: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	47,  // 91: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	44,  // 92: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	47,  // 93: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	44,  // 94: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	54,  // 95: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	51,  // 96: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	47,  // 97: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	44,  // 98: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	54,  // 99: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	63,  // 100: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	63,  // 101: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,   // 102: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	78,  // 103: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,   // 104: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	4,   // 105: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	49,  // 106: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	49,  // 107: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	24,  // 108: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	80,  // 109: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	93,  // 110: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	31,  // 111: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	94,  // 112: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	113, // [113:113] is the sub-list for method output_type
+	113, // [113:113] is the sub-list for method input_type
+	113, // [113:113] is the sub-list for extension type_name
+	113, // [113:113] is the sub-list for extension extendee
+	0,   // [0:113] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -7947,18 +8997,26 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteDraft)(nil),
 		(*Command_FreeAlias)(nil),
 		(*Command_GrantSites)(nil),
+		(*Command_HoldSweepFiles)(nil),
+		(*Command_SaveSweep)(nil),
+		(*Command_ChangeSweep)(nil),
+		(*Command_PassSweep)(nil),
+		(*Command_ResetRows)(nil),
+		(*Command_StartRows)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[27].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[42].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[59].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[61].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[82].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   80,
+			NumEnums:      5,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,6 +20,12 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetUpdateJob().GetSetParameters())
 	files = addFiles(files, c.GetStageManifest().GetFiles())
 	files = addFiles(files, c.GetHoldFolder().GetFiles())
+	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
+	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})
+	files = addFiles(files, c.GetSaveSweep().GetSecrets())
+	for _, job := range c.GetStartRows().GetJobs() {
+		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
+	}
 	return addFiles(files, c.facts().GetLogs())
 }
 

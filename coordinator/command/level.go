@@ -20,13 +20,17 @@ const (
 	// LevelRights adds limits for files of definitions, stops by operators, grants for sites, several OpenID providers,
 	// and values that only newer agents pass on unchanged.
 	LevelRights = 5
+	// LevelSweeps adds sweeps, jobs that wait for other jobs, and the values that codes return.
+	LevelSweeps = 6
 
-	newestLevel = LevelRights
+	newestLevel = LevelSweeps
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesSweeps():
+		return LevelSweeps
 	case c.GetPublishDefinition().GetExactNumbers(), c.usesSeveralProviders(), c.usesDefinitionRights():
 		return LevelRights
 	case c.usesFolders(), len(c.facts().GetNotes()) > 0:
@@ -37,6 +41,17 @@ func (c *Command) NeededLevel() uint32 {
 		return LevelComparisons
 	}
 	return LevelFirst
+}
+
+// usesSweeps reports whether a command is about a sweep, or creates a job in a way that came with sweeps.
+func (c *Command) usesSweeps() bool {
+	switch c.Body.(type) {
+	case *Command_HoldSweepFiles, *Command_SaveSweep, *Command_ChangeSweep, *Command_PassSweep, *Command_ResetRows,
+		*Command_StartRows:
+		return true
+	}
+	create := c.GetCreateJob()
+	return create.GetRow() != nil || create.GetReplaces()+create.GetFailure()+create.GetFailedBy() != ""
 }
 
 // usesSeveralProviders reports whether a command connects a user with OpenID Connect in a way of LevelRights.

@@ -176,7 +176,7 @@ func (t *tx) run(c *command.Command) *command.Result {
 	case *command.Command_Migrate:
 		return t.migrate(body.Migrate)
 	case *command.Command_CreateJob:
-		return t.createJob(body.CreateJob)
+		return t.createJob(body.CreateJob, nil)
 	case *command.Command_UpdateJob:
 		return t.updateJob(body.UpdateJob)
 	case *command.Command_RunJob:
@@ -259,6 +259,18 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.deleteGroup(body.DeleteGroup)
 	case *command.Command_ExpireAudit:
 		return t.expireAudit(body.ExpireAudit)
+	case *command.Command_HoldSweepFiles:
+		return t.holdSweepFiles(body.HoldSweepFiles)
+	case *command.Command_SaveSweep:
+		return t.savePlan(body.SaveSweep)
+	case *command.Command_ChangeSweep:
+		return t.changeSweep(body.ChangeSweep)
+	case *command.Command_PassSweep:
+		return t.passSweep(body.PassSweep)
+	case *command.Command_ResetRows:
+		return t.resetRows(body.ResetRows)
+	case *command.Command_StartRows:
+		return t.startRows(body.StartRows)
 	}
 	t.err = fmt.Errorf("%w: body %T", command.ErrUnknown, c.Body)
 	return nil

@@ -184,7 +184,7 @@ func (t *tx) deleteGroup(c *command.DeleteGroup) *command.Result {
 		return refuse(command.Result_REFUSED, "access rules name the group %s: %s; change them first", c.Name,
 			command.Clip(strings.Join(rules, ", "), maxText))
 	}
-	if !t.removeMembers(c.Name) || !t.unshareWith(Reader{Name: c.Name, IsGroup: true}) {
+	if !t.removeMembers(c.Name) || !t.unshareSweeps(c.Name) || !t.unshareWith(Reader{Name: c.Name, IsGroup: true}) {
 		return new(command.Result)
 	}
 	t.delete(keyGroup(c.Name))

@@ -22,8 +22,8 @@ const (
 )
 
 // createJob creates a job: as a draft, queued, or completed with the results of another job. A repeated command with
-// the same id returns the existing job.
-func (t *tx) createJob(c *command.CreateJob) *command.Result {
+// the same id returns the existing job. sweep is that of c.Row.
+func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	if refusal := checkCreate(c); refusal != nil {
 		return refusal
 	}
@@ -34,7 +34,7 @@ func (t *tx) createJob(c *command.CreateJob) *command.Result {
 		return jobResult(j)
 	}
 
-	if refusal := t.checkVersion(c.Definition, c.Version, c.Digest); refusal != nil {
+	if refusal := t.checkVersion(c.Definition, c.Version, c.Digest); refusal != nil && c.Failure == "" {
 		return refusal
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
@@ -60,16 +60,23 @@ func (t *tx) createJob(c *command.CreateJob) *command.Result {
 	} else {
 		chooseDestruction(j, c.DestructionUs)
 	}
+	if refusal := t.takePlace(j, c, sweep); refusal != nil {
+		return refusal
+	}
 	t.put(keySpec(j.Id), spec)
 	t.updateInputReferences(j.Id, nil, spec.Inputs)
 	t.updateSecretReferences(j.Id, nil, spec.Parameters)
 
-	if c.Run || c.ReuseOf != "" {
+	if (c.Run || c.ReuseOf != "") && c.Failure == "" {
 		if refusal := t.checkOpen(j.Definition); refusal != nil {
 			return refusal
 		}
 	}
 	switch {
+	case c.Failure != "":
+		t.queueJob(j)
+		t.indexInputs(j, spec)
+		t.failUnstarted(j, c.Failure, c.FailedBy)
 	case c.ReuseOf != "":
 		if refusal := t.reuseResults(j, spec, c.ReuseOf); refusal != nil {
 			return refusal

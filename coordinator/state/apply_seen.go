@@ -11,6 +11,9 @@ import (
 // HasUnseenProblem reports whether a job failed, or reached its run limit, and its owner has not seen that. A HELD job
 // has a problem until its user acts.
 func HasUnseenProblem(j *Job) bool {
+	if j.Sweep != "" { // the sweep shows it
+		return false
+	}
 	switch phase(j) {
 	case uws.Held:
 		return true

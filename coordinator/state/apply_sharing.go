@@ -72,6 +72,11 @@ func (l *Link) ValidAt(us int64) bool { return l.RevokedUs == 0 && us < l.Expire
 
 // shareJob changes the readers of a job. Package jobs checks that the new ones exist.
 func (t *tx) shareJob(c *command.ShareJob) *command.Result {
+	return t.changeSharing(c.Id, func(s *Sharing) *command.Result { return s.change(c) })
+}
+
+// change adds and removes readers.
+func (s *Sharing) change(c *command.ShareJob) *command.Result {
 	for _, name := range c.AddUsers {
 		if !ValidUser(name) {
 			return refuse(command.Result_INVALID, "%.150q cannot be the name of a user: it %s", name, UserNameRule)
@@ -85,14 +90,12 @@ func (t *tx) shareJob(c *command.ShareJob) *command.Result {
 			return refuse(command.Result_INVALID, "%.64q cannot be the name of a group", name)
 		}
 	}
-	return t.changeSharing(c.Id, func(s *Sharing) *command.Result {
-		s.Users = changedNames(s.Users, c.AddUsers, c.RemoveUsers)
-		s.Groups = changedNames(s.Groups, c.AddGroups, c.RemoveGroups)
-		if len(s.Users)+len(s.Groups) > maxReaders {
-			return refuse(command.Result_TOO_LARGE, "a job can be shared with at most %d users and groups", maxReaders)
-		}
-		return nil
-	})
+	s.Users = changedNames(s.Users, c.AddUsers, c.RemoveUsers)
+	s.Groups = changedNames(s.Groups, c.AddGroups, c.RemoveGroups)
+	if len(s.Users)+len(s.Groups) > maxReaders {
+		return refuse(command.Result_TOO_LARGE, "a job can be shared with at most %d users and groups", maxReaders)
+	}
+	return nil
 }
 
 // unshareWith ends the sharing of some jobs with a group, and reports whether none is left. Otherwise a new group with

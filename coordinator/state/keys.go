@@ -28,7 +28,7 @@ const Format = 5
 //	        long; the value has the name where it is needed
 //	holder  the owner of a reference to a file: "j" id u64 (inputs of a job: epoch 0; outputs of an attempt: its epoch),
 //	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest),
-//	        "f" sha (files of a folder: its list)
+//	        "f" sha (files of a folder: its list), "s" id kind (plan, secrets and inputs of a sweep)
 //
 // The comments show the parts and, after them, the value. Keys that list something have no value: they are indexes.
 // TestKeys fixes the bytes.
@@ -123,11 +123,15 @@ const (
 	tagComputed     = 'K' // K digest, 32 bytes ^u64:created id              COMPLETED jobs by RequestDigest
 	tagRetraction   = 'x' // x entity                                        Retraction
 
+	// Sweeps; from level 6. Their ids have the length of job ids.
+	tagSweep = '*' // * kind …                                              the kinds are in sweepkeys.go
+
 	// The first byte of a holder.
 	holderJob        = 'j'
 	holderLogs       = 'l'
 	holderDefinition = 'd'
 	holderFolder     = 'f'
+	holderSweep      = 's'
 )
 
 // The kinds of tagSearch, with the texts of each.
@@ -423,6 +427,9 @@ func indexKeys(j *Job) []key {
 	}
 	for _, r := range j.Sharing.Readers() {
 		list(prefixShared(r))
+	}
+	if j.Sweep != "" {
+		keys = append(keys, prefixSweepJobs(j.Sweep).raw(j.Id))
 	}
 	if isArchived(j) {
 		return keys

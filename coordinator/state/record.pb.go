@@ -480,8 +480,15 @@ type Job struct {
 	First            bool     `protobuf:"varint,72,opt,name=first,proto3" json:"first,omitempty"`                                    // an operator has put it before the jobs of all owners
 	FailedSites      []string `protobuf:"bytes,73,rep,name=failed_sites,json=failedSites,proto3" json:"failed_sites,omitempty"`      // where an attempt failed because of the site; the last 10, the newest last
 	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 5
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// These are from level 6.
+	Sweep         string `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"` // id of the sweep, if the job is or was that of a row
+	RowIndex      uint32 `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
+	Row           string `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
+	Replaces      string `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
+	ReplacedBy    string `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	FailedBy      string `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // the job or sweep whose failure is the only reason why this job is in ERROR
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -841,6 +848,48 @@ func (x *Job) GetInputsShared() bool {
 		return x.InputsShared
 	}
 	return false
+}
+
+func (x *Job) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
+}
+
+func (x *Job) GetRowIndex() uint32 {
+	if x != nil {
+		return x.RowIndex
+	}
+	return 0
+}
+
+func (x *Job) GetRow() string {
+	if x != nil {
+		return x.Row
+	}
+	return ""
+}
+
+func (x *Job) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
+func (x *Job) GetReplacedBy() string {
+	if x != nil {
+		return x.ReplacedBy
+	}
+	return ""
+}
+
+func (x *Job) GetFailedBy() string {
+	if x != nil {
+		return x.FailedBy
+	}
+	return ""
 }
 
 type Failure struct {
@@ -1280,7 +1329,8 @@ type Results struct {
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Parts         int32                  `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
 	Outputs       []*command.Output      `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
-	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"` // only of reused results: the notes of the attempt that made them
+	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`     // only of reused results: the notes of the attempt that made them
+	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"` // that the code has returned; from level 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1339,6 +1389,13 @@ func (x *Results) GetOutputs() []*command.Output {
 func (x *Results) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *Results) GetValues() []*command.Value {
+	if x != nil {
+		return x.Values
 	}
 	return nil
 }
@@ -3298,6 +3355,538 @@ func (x *EndedJobs) GetCount() int64 {
 	return 0
 }
 
+// Sweep is the main record of a sweep. It is small, because each new phase of its jobs rewrites it.
+type Sweep struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Id                string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner             string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Name              string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Definition        string                 `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
+	DefinitionVersion string                 `protobuf:"bytes,5,opt,name=definition_version,json=definitionVersion,proto3" json:"definition_version,omitempty"`
+	Digest            string                 `protobuf:"bytes,6,opt,name=digest,proto3" json:"digest,omitempty"`
+	Varies            string                 `protobuf:"bytes,7,opt,name=varies,proto3" json:"varies,omitempty"`
+	Version           uint64                 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`       // grows with each change, also of a row
+	Generation        uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"` // of its plan; 0: it only holds files so far, and is invisible
+	Plan              *command.File          `protobuf:"bytes,10,opt,name=plan,proto3" json:"plan,omitempty"`
+	Rows              uint32                 `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
+	Counts            *RowCounts             `protobuf:"bytes,12,opt,name=counts,proto3" json:"counts,omitempty"`
+	Sources           []string               `protobuf:"bytes,13,rep,name=sources,proto3" json:"sources,omitempty"`
+	CreatedUs         int64                  `protobuf:"varint,14,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	ResumedUs         int64                  `protobuf:"varint,15,opt,name=resumed_us,json=resumedUs,proto3" json:"resumed_us,omitempty"` // since when it has had work without a break
+	EndedUs           int64                  `protobuf:"varint,16,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`       // 0: it has work
+	Problem           string                 `protobuf:"bytes,17,opt,name=problem,proto3" json:"problem,omitempty"`                       // why rows get no jobs at present
+	Revision          uint64                 `protobuf:"varint,20,opt,name=revision,proto3" json:"revision,omitempty"`                    // grows with each new plan, abort and change of a source
+	Unsettled         bool                   `protobuf:"varint,21,opt,name=unsettled,proto3" json:"unsettled,omitempty"`                  // rows may be outdated, here or in the sweeps that take inputs from this one
+	Aborting          bool                   `protobuf:"varint,22,opt,name=aborting,proto3" json:"aborting,omitempty"`                    // rows without a job get none
+	Deleted           bool                   `protobuf:"varint,23,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Pass              *SweepPass             `protobuf:"bytes,24,opt,name=pass,proto3" json:"pass,omitempty"`                                               // absent if there is nothing to do
+	Sharing           *Sharing               `protobuf:"bytes,30,opt,name=sharing,proto3" json:"sharing,omitempty"`                                         // without links
+	DestructionUs     *int64                 `protobuf:"varint,31,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"` // that its owner chose for all jobs
+	RetentionSeconds  int64                  `protobuf:"varint,32,opt,name=retention_seconds,json=retentionSeconds,proto3" json:"retention_seconds,omitempty"`
+	ExpiresUs         int64                  `protobuf:"varint,33,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // when its files and secrets are released; 0: never, or it has work
+	Expired           bool                   `protobuf:"varint,34,opt,name=expired,proto3" json:"expired,omitempty"`
+	Notify            string                 `protobuf:"bytes,35,opt,name=notify,proto3" json:"notify,omitempty"`
+	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"` // when its notice was put into the queue
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Sweep) Reset() {
+	*x = Sweep{}
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sweep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sweep) ProtoMessage() {}
+
+func (x *Sweep) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
+func (*Sweep) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Sweep) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Sweep) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Sweep) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Sweep) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *Sweep) GetDefinitionVersion() string {
+	if x != nil {
+		return x.DefinitionVersion
+	}
+	return ""
+}
+
+func (x *Sweep) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *Sweep) GetVaries() string {
+	if x != nil {
+		return x.Varies
+	}
+	return ""
+}
+
+func (x *Sweep) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Sweep) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Sweep) GetPlan() *command.File {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *Sweep) GetRows() uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *Sweep) GetCounts() *RowCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *Sweep) GetSources() []string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *Sweep) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *Sweep) GetResumedUs() int64 {
+	if x != nil {
+		return x.ResumedUs
+	}
+	return 0
+}
+
+func (x *Sweep) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *Sweep) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *Sweep) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Sweep) GetUnsettled() bool {
+	if x != nil {
+		return x.Unsettled
+	}
+	return false
+}
+
+func (x *Sweep) GetAborting() bool {
+	if x != nil {
+		return x.Aborting
+	}
+	return false
+}
+
+func (x *Sweep) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *Sweep) GetPass() *SweepPass {
+	if x != nil {
+		return x.Pass
+	}
+	return nil
+}
+
+func (x *Sweep) GetSharing() *Sharing {
+	if x != nil {
+		return x.Sharing
+	}
+	return nil
+}
+
+func (x *Sweep) GetDestructionUs() int64 {
+	if x != nil && x.DestructionUs != nil {
+		return *x.DestructionUs
+	}
+	return 0
+}
+
+func (x *Sweep) GetRetentionSeconds() int64 {
+	if x != nil {
+		return x.RetentionSeconds
+	}
+	return 0
+}
+
+func (x *Sweep) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *Sweep) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Sweep) GetNotify() string {
+	if x != nil {
+		return x.Notify
+	}
+	return ""
+}
+
+func (x *Sweep) GetNoticeUs() int64 {
+	if x != nil {
+		return x.NoticeUs
+	}
+	return 0
+}
+
+// RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
+type RowCounts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Queued        uint32                 `protobuf:"varint,1,opt,name=queued,proto3" json:"queued,omitempty"`
+	Running       uint32                 `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"` // EXECUTING and SUSPENDED
+	Held          uint32                 `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"`
+	Completed     uint32                 `protobuf:"varint,4,opt,name=completed,proto3" json:"completed,omitempty"`
+	Failed        uint32                 `protobuf:"varint,5,opt,name=failed,proto3" json:"failed,omitempty"`   // ERROR, and ABORTED at the run limit
+	Aborted       uint32                 `protobuf:"varint,6,opt,name=aborted,proto3" json:"aborted,omitempty"` // also rows whose job was deleted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowCounts) Reset() {
+	*x = RowCounts{}
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowCounts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowCounts) ProtoMessage() {}
+
+func (x *RowCounts) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
+func (*RowCounts) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *RowCounts) GetQueued() uint32 {
+	if x != nil {
+		return x.Queued
+	}
+	return 0
+}
+
+func (x *RowCounts) GetRunning() uint32 {
+	if x != nil {
+		return x.Running
+	}
+	return 0
+}
+
+func (x *RowCounts) GetHeld() uint32 {
+	if x != nil {
+		return x.Held
+	}
+	return 0
+}
+
+func (x *RowCounts) GetCompleted() uint32 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
+}
+
+func (x *RowCounts) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *RowCounts) GetAborted() uint32 {
+	if x != nil {
+		return x.Aborted
+	}
+	return 0
+}
+
+// SweepPass is what remains to be done to all jobs and files of a sweep.
+type SweepPass struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Next          string                 `protobuf:"bytes,1,opt,name=next,proto3" json:"next,omitempty"`  // the first job that is not done yet; empty: all are left
+	Keep          bool                   `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"` // give them the sweep's destruction time
+	Share         *command.ShareJob      `protobuf:"bytes,3,opt,name=share,proto3" json:"share,omitempty"`
+	Release       bool                   `protobuf:"varint,4,opt,name=release,proto3" json:"release,omitempty"` // remove the references to files and secrets
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SweepPass) Reset() {
+	*x = SweepPass{}
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SweepPass) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SweepPass) ProtoMessage() {}
+
+func (x *SweepPass) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
+func (*SweepPass) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *SweepPass) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *SweepPass) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
+}
+
+func (x *SweepPass) GetShare() *command.ShareJob {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+func (x *SweepPass) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
+// SweepRow is the state of a row. A row that never had a job has no record.
+type SweepRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`       // of the sweep, when the row changed last
+	Job           string                 `protobuf:"bytes,4,opt,name=job,proto3" json:"job,omitempty"`                // the current one; empty if it has none
+	Phase         string                 `protobuf:"bytes,5,opt,name=phase,proto3" json:"phase,omitempty"`            // never ARCHIVED; empty while it waits for a job
+	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"` // of the plan by which it got its phase
+	From          []string               `protobuf:"bytes,7,rep,name=from,proto3" json:"from,omitempty"`              // the jobs of RowOfSweep.from
+	Earlier       string                 `protobuf:"bytes,8,opt,name=earlier,proto3" json:"earlier,omitempty"`        // the job before
+	Gone          bool                   `protobuf:"varint,9,opt,name=gone,proto3" json:"gone,omitempty"`             // its job was deleted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SweepRow) Reset() {
+	*x = SweepRow{}
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SweepRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SweepRow) ProtoMessage() {}
+
+func (x *SweepRow) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
+func (*SweepRow) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *SweepRow) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *SweepRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SweepRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SweepRow) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *SweepRow) GetPhase() string {
+	if x != nil {
+		return x.Phase
+	}
+	return ""
+}
+
+func (x *SweepRow) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *SweepRow) GetFrom() []string {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *SweepRow) GetEarlier() string {
+	if x != nil {
+		return x.Earlier
+	}
+	return ""
+}
+
+func (x *SweepRow) GetGone() bool {
+	if x != nil {
+		return x.Gone
+	}
+	return false
+}
+
 var File_coordinator_state_record_proto protoreflect.FileDescriptor
 
 const file_coordinator_state_record_proto_rawDesc = "" +
@@ -3332,7 +3921,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x88\f\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xad\r\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -3393,7 +3982,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bpriority\x18G \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05first\x18H \x01(\bR\x05first\x12!\n" +
 	"\ffailed_sites\x18I \x03(\tR\vfailedSites\x12$\n" +
-	"\rinputs_shared\x18\x8c\x01 \x01(\bR\finputsSharedJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
+	"\rinputs_shared\x18\x8c\x01 \x01(\bR\finputsShared\x12\x15\n" +
+	"\x05sweep\x18\xaa\x01 \x01(\tR\x05sweep\x12\x1c\n" +
+	"\trow_index\x18\xab\x01 \x01(\rR\browIndex\x12\x11\n" +
+	"\x03row\x18\xac\x01 \x01(\tR\x03row\x12\x1b\n" +
+	"\breplaces\x18\xad\x01 \x01(\tR\breplaces\x12 \n" +
+	"\vreplaced_by\x18\xae\x01 \x01(\tR\n" +
+	"replacedBy\x12\x1c\n" +
+	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedByJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\x92\x03\n" +
@@ -3437,12 +4033,13 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSecondsJ\x04\b\n" +
 	"\x10\v\">\n" +
 	"\fManifestPart\x12.\n" +
-	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x81\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xb5\x01\n" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
 	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x12\x14\n" +
-	"\x05notes\x18\x04 \x03(\tR\x05notes\"\x99\x04\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
+	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\"\x99\x04\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -3641,7 +4238,70 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05countB\x1bZ\x19consort/coordinator/stateb\x06proto3"
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xae\a\n" +
+	"\x05Sweep\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x04 \x01(\tR\n" +
+	"definition\x12-\n" +
+	"\x12definition_version\x18\x05 \x01(\tR\x11definitionVersion\x12\x16\n" +
+	"\x06digest\x18\x06 \x01(\tR\x06digest\x12\x16\n" +
+	"\x06varies\x18\a \x01(\tR\x06varies\x12\x18\n" +
+	"\aversion\x18\b \x01(\x04R\aversion\x12\x1e\n" +
+	"\n" +
+	"generation\x18\t \x01(\x04R\n" +
+	"generation\x12,\n" +
+	"\x04plan\x18\n" +
+	" \x01(\v2\x18.consort.command.v1.FileR\x04plan\x12\x12\n" +
+	"\x04rows\x18\v \x01(\rR\x04rows\x123\n" +
+	"\x06counts\x18\f \x01(\v2\x1b.consort.state.v1.RowCountsR\x06counts\x12\x18\n" +
+	"\asources\x18\r \x03(\tR\asources\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x0e \x01(\x03R\tcreatedUs\x12\x1d\n" +
+	"\n" +
+	"resumed_us\x18\x0f \x01(\x03R\tresumedUs\x12\x19\n" +
+	"\bended_us\x18\x10 \x01(\x03R\aendedUs\x12\x18\n" +
+	"\aproblem\x18\x11 \x01(\tR\aproblem\x12\x1a\n" +
+	"\brevision\x18\x14 \x01(\x04R\brevision\x12\x1c\n" +
+	"\tunsettled\x18\x15 \x01(\bR\tunsettled\x12\x1a\n" +
+	"\baborting\x18\x16 \x01(\bR\baborting\x12\x18\n" +
+	"\adeleted\x18\x17 \x01(\bR\adeleted\x12/\n" +
+	"\x04pass\x18\x18 \x01(\v2\x1b.consort.state.v1.SweepPassR\x04pass\x123\n" +
+	"\asharing\x18\x1e \x01(\v2\x19.consort.state.v1.SharingR\asharing\x12*\n" +
+	"\x0edestruction_us\x18\x1f \x01(\x03H\x00R\rdestructionUs\x88\x01\x01\x12+\n" +
+	"\x11retention_seconds\x18  \x01(\x03R\x10retentionSeconds\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18! \x01(\x03R\texpiresUs\x12\x18\n" +
+	"\aexpired\x18\" \x01(\bR\aexpired\x12\x16\n" +
+	"\x06notify\x18# \x01(\tR\x06notify\x12\x1b\n" +
+	"\tnotice_us\x18$ \x01(\x03R\bnoticeUsB\x11\n" +
+	"\x0f_destruction_us\"\xa1\x01\n" +
+	"\tRowCounts\x12\x16\n" +
+	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
+	"\arunning\x18\x02 \x01(\rR\arunning\x12\x12\n" +
+	"\x04held\x18\x03 \x01(\rR\x04held\x12\x1c\n" +
+	"\tcompleted\x18\x04 \x01(\rR\tcompleted\x12\x16\n" +
+	"\x06failed\x18\x05 \x01(\rR\x06failed\x12\x18\n" +
+	"\aaborted\x18\x06 \x01(\rR\aaborted\"\x81\x01\n" +
+	"\tSweepPass\x12\x12\n" +
+	"\x04next\x18\x01 \x01(\tR\x04next\x12\x12\n" +
+	"\x04keep\x18\x02 \x01(\bR\x04keep\x122\n" +
+	"\x05share\x18\x03 \x01(\v2\x1c.consort.command.v1.ShareJobR\x05share\x12\x18\n" +
+	"\arelease\x18\x04 \x01(\bR\arelease\"\xd8\x01\n" +
+	"\bSweepRow\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x10\n" +
+	"\x03job\x18\x04 \x01(\tR\x03job\x12\x14\n" +
+	"\x05phase\x18\x05 \x01(\tR\x05phase\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x06 \x01(\x04R\n" +
+	"generation\x12\x12\n" +
+	"\x04from\x18\a \x03(\tR\x04from\x12\x18\n" +
+	"\aearlier\x18\b \x01(\tR\aearlier\x12\x12\n" +
+	"\x04gone\x18\t \x01(\bR\x04goneB\x1bZ\x19consort/coordinator/stateb\x06proto3"
 
 var (
 	file_coordinator_state_record_proto_rawDescOnce sync.Once
@@ -3656,7 +4316,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -3695,56 +4355,68 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*Sharing)(nil),                         // 34: consort.state.v1.Sharing
 	(*Link)(nil),                            // 35: consort.state.v1.Link
 	(*EndedJobs)(nil),                       // 36: consort.state.v1.EndedJobs
-	(*command.FeatureLevel)(nil),            // 37: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 38: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 39: consort.command.v1.Comparison
-	(*command.Parameter)(nil),               // 40: consort.command.v1.Parameter
-	(*command.Input)(nil),                   // 41: consort.command.v1.Input
-	(*command.Resources)(nil),               // 42: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 43: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 44: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),                   // 45: consort.command.v1.Facts
-	(*command.File)(nil),                    // 46: consort.command.v1.File
-	(*command.Output)(nil),                  // 47: consort.command.v1.Output
-	(*command.BundleFile)(nil),              // 48: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 49: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 50: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 51: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0),             // 52: consort.command.v1.SetAccess.Kind
+	(*Sweep)(nil),                           // 37: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 38: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 39: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 40: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 41: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 42: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 43: consort.command.v1.Comparison
+	(*command.Parameter)(nil),               // 44: consort.command.v1.Parameter
+	(*command.Input)(nil),                   // 45: consort.command.v1.Input
+	(*command.Resources)(nil),               // 46: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 47: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 48: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),                   // 49: consort.command.v1.Facts
+	(*command.File)(nil),                    // 50: consort.command.v1.File
+	(*command.Output)(nil),                  // 51: consort.command.v1.Output
+	(*command.Value)(nil),                   // 52: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 53: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 54: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 55: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 56: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0),             // 57: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 58: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	37, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	38, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	41, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	42, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	39, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	43, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	7,  // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	34, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	40, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	41, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	42, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	43, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	44, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	45, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	46, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	47, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	9,  // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	44, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	45, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	46, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	47, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	48, // 15: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	40, // 16: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	49, // 17: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 18: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	50, // 19: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	51, // 20: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 21: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	25, // 22: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	27, // 23: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	30, // 24: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	52, // 25: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	35, // 26: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	48, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	49, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	50, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	51, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	52, // 15: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	53, // 16: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	44, // 17: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	54, // 18: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 19: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	55, // 20: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	56, // 21: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 22: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	25, // 23: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	27, // 24: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	30, // 25: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	57, // 26: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	35, // 27: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	50, // 28: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	38, // 29: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	39, // 30: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	34, // 31: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	58, // 32: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -3752,13 +4424,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
+	file_coordinator_state_record_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   35,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -59,13 +59,14 @@ const (
 	DefinitionEvent
 	AccountEvent // a user, group, token or access rule
 	FileEvent    // a stored file has a new reference
+	SweepEvent   // a sweep or one of its rows
 )
 
 // Event reports that a record changed. It is published when the change can be read.
 type Event struct {
 	Kind       EventKind
-	Job        string // JobEvent
-	Owner      string // JobEvent: of the job
+	Job        string // JobEvent; SweepEvent: the id of the sweep
+	Owner      string // JobEvent, SweepEvent
 	Definition string // JobEvent, DefinitionEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt
 	File       string // FileEvent: its SHA-256

@@ -199,13 +199,7 @@ func (t *tx) saveJob(before, after *Job) {
 	t.updateNotice(before, after)
 	t.put(keyJob(after.Id), after)
 
-	oldKeys, newKeys := indexKeys(before), indexKeys(after)
-	for _, k := range keysWithout(oldKeys, newKeys) {
-		t.delete(k)
-	}
-	for _, k := range keysWithout(newKeys, oldKeys) {
-		t.putIndex(k)
-	}
+	t.replaceIndexKeys(indexKeys(before), indexKeys(after))
 	if endsJobOrAttempt(before, after) {
 		for _, k := range t.searchKeys(after) {
 			t.putIndex(k)
@@ -214,10 +208,21 @@ func (t *tx) saveJob(before, after *Job) {
 
 	t.updateUsage(before, after)
 	t.updateIndexRecords(before, after)
+	t.updateRow(before, after)
 
 	saved := proto.CloneOf(after)
 	t.changes = append(t.changes, change{before: before, after: saved})
 	t.events = append(t.events, jobEvent(saved))
+}
+
+// replaceIndexKeys writes the difference between the index keys of an old and a new record.
+func (t *tx) replaceIndexKeys(oldKeys, newKeys []key) {
+	for _, k := range keysWithout(oldKeys, newKeys) {
+		t.delete(k)
+	}
+	for _, k := range keysWithout(newKeys, oldKeys) {
+		t.putIndex(k)
+	}
 }
 
 // keysWithout returns the keys that are not in others.

@@ -30,6 +30,20 @@ var (
 // NewJob returns a new job id: "j" and a ULID in lower case. To sort jobs, use their creation time, not their ids.
 func NewJob(now time.Time) string { return "j" + newULID(now) }
 
+// NewSweep returns a new id of a sweep. It is like that of a job, but begins with "s".
+func NewSweep(now time.Time) string { return "s" + newULID(now) }
+
+// ValidSweep reports whether s has the form of the id of a sweep.
+func ValidSweep(s string) bool { return strings.HasPrefix(s, "s") && ValidJob("j"+s[1:]) }
+
+// SweepNameRule completes a sentence about the name of a sweep.
+const SweepNameRule = `must have 1 to 64 letters, digits or "._+-", and begin with a letter or digit`
+
+var sweepNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$`)
+
+// ValidSweepName reports whether s can be the name of a sweep. An id cannot, because it can stand in place of a name.
+func ValidSweepName(s string) bool { return sweepNamePattern.MatchString(s) && !ValidSweep(s) }
+
 // NewKey returns a new random Idempotency-Key.
 func NewKey() string { return rand.Text() }
 

@@ -44,6 +44,11 @@ type Job struct {
 	First             bool        `json:"first,omitempty"`      // an operator put it before the jobs of all owners
 	Sites             []string    `json:"sites,omitempty"`      // it runs only at these sites, or at sites with these tags
 	AvoidSites        []string    `json:"avoidSites,omitempty"` // it does not run at these
+
+	Sweep      string `json:"sweep,omitempty"`      // id of the sweep that has made the job
+	Row        string `json:"row,omitempty"`        // name of its row there
+	Replaces   string `json:"replaces,omitempty"`   // the job in whose place it was created
+	ReplacedBy string `json:"replacedBy,omitempty"` // the job that has taken its place
 }
 
 // Settings returns the settings that the job has.

@@ -1,0 +1,167 @@
+package userapi
+
+import "time"
+
+// SubmitSweep is the body of POST /api/v1/sweeps. It creates a sweep, or does what the sweep with this name lacks.
+//
+// A value of an input is a URL, consort:JOB/RESULT, sweep:NAME/RESULT, or "@" and a key of Files.
+type SubmitSweep struct {
+	Name       string              `json:"name"`
+	Definition string              `json:"definition"`         // name, or name@version
+	Values     map[string][]string `json:"values,omitempty"`   // of all rows: parameters, inputs and resources
+	Settings   map[string][]string `json:"settings,omitempty"` // by their fields of UWS, such as EXECUTIONDURATION
+	Each       []Each              `json:"each,omitempty"`     // there is a row for every combination
+	Rows       *RowsTable          `json:"rows,omitempty"`     // each is combined with Each
+
+	Files map[string]SweepFile `json:"files,omitempty"` // by their paths; they were uploaded before
+
+	Replace bool `json:"replace,omitempty"` // rows that differ from those of the sweep run again
+	Reuse   bool `json:"reuse,omitempty"`   // jobs get the results of earlier ones that did the same
+	DryRun  bool `json:"dryRun,omitempty"`  // only check and count; files need not be uploaded
+}
+
+// Each is a parameter, input or resource that varies. It has either Text or Values.
+type Each struct {
+	Name string `json:"name"`
+	// Text is lin:FROM:TO:COUNT, log:FROM:TO:COUNT, FROM..TO, values between commas, or sweep:NAME/RESULT for one row
+	// for each row of that sweep.
+	Text   string   `json:"text,omitempty"`
+	Values []string `json:"values,omitempty"`
+}
+
+// RowsTable has one row of a sweep in each line. Its columns are parameters, inputs, resources, and "row" for names.
+// An empty cell gives no value.
+type RowsTable struct {
+	Columns []string    `json:"columns"`
+	Units   []string    `json:"units,omitempty"` // of the columns, if the table has them
+	Rows    []TableLine `json:"rows"`
+}
+
+// TableLine is a row of a RowsTable.
+type TableLine struct {
+	Line  int64    `json:"line,omitempty"` // of the user's file, for errors
+	Cells []string `json:"cells"`
+}
+
+// SweepFile is a file, or a folder, of the user.
+type SweepFile struct {
+	SHA256      string `json:"sha256,omitempty"` // empty for a folder
+	Size        int64  `json:"size"`
+	ContentType string `json:"contentType,omitempty"`
+
+	// Members are the files and folders in a folder, by their paths below it. The path of a folder ends with "/".
+	Members map[string]SweepFile `json:"members,omitempty"`
+}
+
+// SweepFiles is the body of POST /api/v1/sweeps/{name}/missing, and its response: those that must be uploaded with
+// PUT /api/v1/sweeps/{name}/files/{sha256}.
+type SweepFiles struct {
+	Files []SweepFile `json:"files"`
+}
+
+// SweepChange is the response to SubmitSweep and RetrySweep. The counts are those of the rows of the request.
+type SweepChange struct {
+	Sweep    *Sweep   `json:"sweep,omitempty"` // absent after a dry run
+	Version  string   `json:"definitionVersion"`
+	New      int      `json:"new"`
+	Again    int      `json:"again"`    // they had failed, and get new jobs
+	Replaced int      `json:"replaced"` // they differed, and get new jobs
+	Kept     int      `json:"kept"`     // completed, or on their way
+	Notes    []string `json:"notes,omitempty"`
+
+	// First are the first rows, after a dry run.
+	First []SweepRow `json:"first,omitempty"`
+}
+
+// Jobs returns how many jobs the change starts.
+func (c *SweepChange) Jobs() int { return c.New + c.Again + c.Replaced }
+
+// Sweep is the response to GET /api/v1/sweeps/{name}. In place of a name, all routes take the id, or OWNER:NAME. With
+// the query parameters version and wait, the response comes when the sweep has another version, or after so many
+// seconds.
+type Sweep struct {
+	ID                string      `json:"id"`
+	Name              string      `json:"name"`
+	Owner             string      `json:"owner,omitempty"`
+	Definition        string      `json:"definition"`
+	DefinitionVersion string      `json:"definitionVersion"`
+	Varies            string      `json:"varies"`  // such as "image × e_min"
+	Phase             string      `json:"phase"`   // QUEUED, EXECUTING; at the end HELD, ERROR, ABORTED or COMPLETED
+	Version           uint64      `json:"version"` // increases with each change, also of a row
+	Reason            string      `json:"reason,omitempty"`
+	Counts            SweepCounts `json:"counts"`
+	Created           time.Time   `json:"created"`
+	Ended             time.Time   `json:"ended,omitzero"`
+
+	// Lists do not have these.
+	Values      []Parameter    `json:"values,omitempty"` // of all rows; an input has the names of its files
+	CoreSeconds float64        `json:"coreSeconds,omitempty"`
+	SecondsLeft float64        `json:"secondsLeft,omitempty"` // an estimate from the rows that have ended
+	Destruction time.Time      `json:"destruction,omitzero"`  // when the next files of its jobs are deleted
+	Failures    []SweepFailure `json:"failures,omitempty"`    // the largest groups first
+	Sources     []string       `json:"sources,omitempty"`     // names of the sweeps from which rows take inputs
+	Users       []string       `json:"users,omitempty"`       // who else can read it; only for its owner
+	Groups      []string       `json:"groups,omitempty"`
+}
+
+// SweepCounts counts the rows of a sweep.
+type SweepCounts struct {
+	Rows      int `json:"rows"`
+	Waiting   int `json:"waiting"` // their job is QUEUED, or they have none yet
+	Running   int `json:"running"`
+	Held      int `json:"held"`
+	Completed int `json:"completed"`
+	Failed    int `json:"failed"`
+	Aborted   int `json:"aborted"`
+}
+
+// Ended returns the number of rows that do not go on by themselves.
+func (c SweepCounts) Ended() int { return c.Held + c.Completed + c.Failed + c.Aborted }
+
+// SweepFailure is a group of rows that failed for the same reason.
+type SweepFailure struct {
+	ID     string      `json:"id"`     // the condition failure=ID selects these rows
+	Reason string      `json:"reason"` // of the first row; numbers in it can differ in the others
+	Class  string      `json:"class,omitempty"`
+	Rows   int         `json:"rows"`
+	Row    string      `json:"row"` // the first
+	Job    string      `json:"job,omitempty"`
+	Shared []Parameter `json:"shared,omitempty"` // values that vary in the sweep, and are the same in these rows
+}
+
+// SweepList is one page of GET /api/v1/sweeps?cursor=&limit=: the caller's sweeps and those shared with it, newest
+// first.
+type SweepList struct {
+	Sweeps []Sweep `json:"sweeps"`
+	Next   string  `json:"next,omitempty"`
+}
+
+// SweepRow is a row of a sweep.
+type SweepRow struct {
+	Name        string            `json:"name"`
+	Cells       map[string]string `json:"cells"` // what varies, and what the code has returned
+	Job         string            `json:"job,omitempty"`
+	Phase       string            `json:"phase,omitempty"`
+	Reason      string            `json:"reason,omitempty"`
+	CoreSeconds float64           `json:"coreSeconds,omitempty"`
+	Results     []Result          `json:"results,omitempty"`
+	Expired     bool              `json:"expired,omitempty"` // the files of its job are deleted
+}
+
+// SweepRows is one page of GET /api/v1/sweeps/{name}/rows?where=&cursor=&limit=.
+type SweepRows struct {
+	Rows []SweepRow `json:"rows"`
+	Next string     `json:"next,omitempty"`
+}
+
+// RetrySweep is the body of POST /api/v1/sweeps/{name}/retry. It gives new jobs to the rows that did not complete.
+type RetrySweep struct {
+	Where    []string            `json:"where,omitempty"`    // NAME=VALUE, NAME<VALUE or NAME>VALUE; all must be true
+	Values   map[string][]string `json:"values,omitempty"`   // other parameters and resources for these rows
+	Settings map[string][]string `json:"settings,omitempty"` // likewise
+}
+
+// KeepSweep is the body of PUT /api/v1/sweeps/{name}/destruction.
+type KeepSweep struct {
+	Until time.Time `json:"until,omitzero"` // zero: for as long as the code allows
+}
