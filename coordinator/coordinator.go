@@ -40,6 +40,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
@@ -85,6 +86,7 @@ type Server struct {
 	attempts    *attempts.Service
 	live        *attempts.LiveLogs
 	jobs        *jobs.Service
+	sweeps      *sweeps.Service
 	changes     scheduler.Changes
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
@@ -307,6 +309,11 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,
 		SilenceLimits: s.cfg.SilenceLimits, FileGrace: s.cfg.FileGrace, ReportTime: s.cfg.ReportTime,
+	})
+	s.sweeps = sweeps.New(sweeps.Config{
+		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Jobs: s.jobs, Guard: guard, Hub: s.hub,
+		Definitions: s.definitions, Logger: s.cfg.Logger.With("part", "sweeps"), WallClock: s.cfg.WallClock,
+		Passed: s.housekeeper.Passed,
 	})
 }
 

@@ -32,7 +32,9 @@ func (s *Server) beginLeaderWork(ctx context.Context, _ uint64) error {
 	defer s.leading.mu.Unlock()
 	run, cancel := context.WithCancel(ctx)
 	s.leading.cancel = cancel
-	for _, work := range []func(context.Context){s.scheduler.Run, s.housekeeper.Run, s.notices.Run, s.nodes.Lead} {
+	for _, work := range []func(context.Context){
+		s.scheduler.Run, s.housekeeper.Run, s.notices.Run, s.nodes.Lead, s.sweeps.Run,
+	} {
 		s.leading.done.Go(func() {
 			select {
 			case <-s.started: // the start can restore missing files of definitions

@@ -46,7 +46,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
-			Version: s.cfg.Version, Cluster: s.cluster, Program: program,
+			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
 		}),
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
 		apisites.New(apisites.Config{

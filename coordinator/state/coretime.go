@@ -93,3 +93,26 @@ func (a *Accounts) FairGroup(owner string) (name string, share int) {
 
 // ShareOrDefault returns the share of a group; of one without a record, too.
 func (g *Group) ShareOrDefault() int { return max(1, int(g.GetShare())) }
+
+// RunSeconds returns for how long the code of a job ran in its last attempt, and the core time of all attempts.
+func (v *View) RunSeconds(j *Job) (last, ofCores float64, err error) {
+	if j.Epoch == 0 {
+		return 0, 0, nil
+	}
+	spec, err := v.Spec(j.Id)
+	if err != nil {
+		return 0, 0, err
+	}
+	cores := float64(coresOf(spec.Resources))
+	for epoch := uint64(1); epoch <= j.Epoch; epoch++ {
+		a, err := v.Attempt(j.Id, epoch)
+		if err != nil {
+			return 0, 0, err
+		}
+		if last = a.GetFacts().GetUsage().GetWallSeconds(); last == 0 { // the site has not reported it
+			last = float64(a.CoreSeconds) / cores
+		}
+		ofCores += last * cores
+	}
+	return last, ofCores, nil
+}

@@ -139,7 +139,8 @@ type SweepList struct {
 // SweepRow is a row of a sweep.
 type SweepRow struct {
 	Name        string            `json:"name"`
-	Cells       map[string]string `json:"cells"` // what varies, and what the code has returned
+	Cells       map[string]string `json:"cells"`            // what varies, and what retries have changed
+	Values      map[string]string `json:"values,omitempty"` // what the code has returned
 	Job         string            `json:"job,omitempty"`
 	Phase       string            `json:"phase,omitempty"`
 	Reason      string            `json:"reason,omitempty"`

@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/replica"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
@@ -101,6 +102,8 @@ var rules = []rule{
 	{accounts.ErrInvitation, http.StatusNotFound, "not-found"},
 	{accounts.ErrExists, http.StatusConflict, "conflict"},
 	{accounts.ErrLoginEnded, http.StatusForbidden, "ended"},
+	{sweeps.ErrDiffers, http.StatusConflict, "conflict"},
+	{command.ErrChanged, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{command.ErrKeyConflict, http.StatusConflict, "conflict"},
 	{command.ErrIncomplete, http.StatusConflict, siteapi.CodeIncomplete},
 	{command.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},

@@ -28,6 +28,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/coordinator/sweeps"
 	"consort/shared/userapi"
 )
 
@@ -40,6 +41,7 @@ const (
 // Config has the services that the handlers use.
 type Config struct {
 	Jobs        *jobs.Service
+	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler
@@ -76,6 +78,7 @@ func (h *Handlers) AddRoutes(root fiber.Router) {
 	h.addQueueRoutes(r)
 	h.addWhyRoutes(r)
 	h.addSharingRoutes(r)
+	h.addSweepRoutes(r)
 	h.addProvenanceRoutes(r)
 	r.Get("/sites", h.listSites)
 	r.Post("/sites", h.addSite)

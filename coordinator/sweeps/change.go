@@ -1,0 +1,174 @@
+package sweeps
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/setting"
+	"consort/shared/userapi"
+)
+
+// Retry gives new jobs to the rows that did not complete, with other values if the request has some.
+func (s *Service) Retry(ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep) (*userapi.SweepChange, error) {
+	if err := checkSettingFields(r.Settings); err != nil {
+		return nil, err
+	}
+	for _, field := range []string{setting.NotifyField, setting.DestroyField} {
+		if r.Settings[field] != nil {
+			return nil, fmt.Errorf("%w: %s is for a whole sweep, so a retry cannot change it", command.ErrInvalid, field)
+		}
+	}
+	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.retry(ctx, p, name, &r) })
+}
+
+func (s *Service) retry(ctx context.Context, p auth.Principal, name string, r *userapi.RetrySweep) (*userapi.SweepChange, error) {
+	record, err := s.find(ctx, p, name, auth.ChangeJob)
+	if err != nil {
+		return nil, err
+	}
+	old, err := s.sheet(record.Id)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := old.Select(r.Where)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := readChanges(old, r.Values)
+	if err != nil {
+		return nil, err
+	}
+
+	change := &userapi.SweepChange{Version: old.Record.DefinitionVersion, Kept: len(rows)}
+	rows = slices.DeleteFunc(rows, func(i int) bool { return !old.Row(i).HasFailed() })
+	if change.Again, change.Kept = len(rows), change.Kept-len(rows); len(rows) == 0 {
+		return change, s.describe(ctx, p, record.Id, change)
+	}
+
+	next := *old.plan
+	n := &saving{name: record.Name, old: old, plan: &next, generation: old.Record.Generation + 1, rows: rows}
+	next.Rows = slices.Clone(next.Rows)
+	for _, i := range rows {
+		row := &next.Rows[i]
+		row.Since, row.Changes, row.Settings = n.generation, withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
+	}
+	if change.Notes, err = s.checkRetry(ctx, n); err != nil {
+		return nil, err
+	}
+	return change, s.save(ctx, p, n, change)
+}
+
+// checkRetry checks the rows of a retry with the rights of their owner, and returns doubts.
+func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, err error) {
+	record := n.old.Record
+	if record.Expired && len(n.plan.Secrets) > 0 {
+		return nil, fmt.Errorf("%w: the secrets of the sweep have expired; submit it again", command.ErrInvalid)
+	}
+	owner := s.cfg.Guard.ActingFor(record.Owner)
+	if n.published, err = s.cfg.Definitions.Find(owner, versionOf(record)); err != nil {
+		return nil, err
+	}
+	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan}
+	if c.secrets, err = s.readSecrets(n.plan); err != nil {
+		return nil, err
+	}
+	err = c.check(ctx, n.rows, func(int) string { return "" })
+	return c.doubts, err
+}
+
+func (s *Service) readSecrets(p *plan) (all map[string][]string, err error) {
+	all = map[string][]string{}
+	for _, secret := range p.Secrets {
+		if all[secret.Name], err = s.cfg.Jobs.SecretValues(secret.parameter()); err != nil {
+			return nil, fmt.Errorf("read secret parameter %s: %w", secret.Name, err)
+		}
+	}
+	return all, nil
+}
+
+// readChanges returns the values of a retry by their declared names, in their standard spelling.
+func readChanges(sheet *Sheet, given map[string][]string) (map[string][]string, error) {
+	r, changes := &reader{definition: sheet.Definition}, map[string][]string{}
+	for _, typed := range slices.Sorted(maps.Keys(given)) {
+		name := r.name("", typed)
+		switch p := r.definition.Parameter(name); {
+		case name == "":
+		case r.definition.Input(name) != nil:
+			r.add(name, "", "a retry cannot change an input; submit the sweep again with --replace")
+		case p != nil && p.Secret:
+			r.add(name, "", "a retry cannot change a secret; submit the sweep again with the new one")
+		default:
+			changes[name] = itemTexts(r.items(name, name, given[typed]))
+		}
+	}
+	return changes, r.err()
+}
+
+// Abort aborts all jobs of a sweep that have not ended. Rows without a job get none.
+func (s *Service) Abort(ctx context.Context, p auth.Principal, name string) error {
+	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Abort: true})
+}
+
+// Delete deletes a sweep and all its jobs. The sweep is gone at once; its jobs follow within seconds.
+func (s *Service) Delete(ctx context.Context, p auth.Principal, name string) error {
+	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Delete: true})
+}
+
+// Keep sets the destruction time of all jobs of a sweep, also of later ones. The zero time is the latest that the
+// definition allows.
+func (s *Service) Keep(ctx context.Context, p auth.Principal, name string, until time.Time) error {
+	body := &command.ChangeSweep{DestructionUs: new(int64(0))}
+	if !until.IsZero() {
+		if !until.After(s.cfg.WallClock()) {
+			return fmt.Errorf("%w: %s lies in the past", command.ErrInvalid, until.UTC().Format(time.RFC3339))
+		}
+		*body.DestructionUs = until.UnixMicro()
+	}
+	return s.change(ctx, p, name, auth.ChangeJob, body)
+}
+
+// Share changes who can read a sweep and all its jobs.
+func (s *Service) Share(ctx context.Context, p auth.Principal, name string, c jobs.ShareChange) error {
+	if _, err := s.find(ctx, p, name, auth.ShareJob); err != nil {
+		return err
+	}
+	for _, r := range (&state.Sharing{Users: c.AddUsers, Groups: c.AddGroups}).Readers() {
+		if !s.cfg.Guard.HasAccount(r) {
+			return fmt.Errorf("%w: there is no %s %.150q", command.ErrInvalid, r.Kind(), r.Name)
+		}
+	}
+	return s.change(ctx, p, name, auth.ShareJob, &command.ChangeSweep{Share: &command.ShareJob{
+		AddUsers: c.AddUsers, AddGroups: c.AddGroups, RemoveUsers: c.RemoveUsers, RemoveGroups: c.RemoveGroups,
+	}})
+}
+
+// passTime is how long a request goes on to change the jobs of a sweep. The leader does the rest.
+const passTime = 10 * time.Second
+
+func (s *Service) change(ctx context.Context, p auth.Principal, name string, a auth.Action, body *command.ChangeSweep) error {
+	record, err := s.find(ctx, p, name, a)
+	if err != nil {
+		return err
+	}
+	body.Id = record.Id
+	if _, err := command.Do(ctx, s.cfg.Log, p.Command(body)); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, passTime)
+	defer cancel()
+	if err = s.pass(ctx, record.Id); err == nil && body.Abort {
+		err = s.settle(ctx, record.Id)
+	}
+	if err != nil {
+		s.cfg.Logger.Info("the leader goes on to change the jobs of a sweep", "sweep", record.Id, "error", err)
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package sweeps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+)
+
+// rowChecker checks the rows that are to get a job, as package jobs would check each job.
+type rowChecker struct {
+	reader
+	jobs      *jobs.Service
+	caller    auth.Principal
+	published *definitions.Published
+	plan      *plan
+	secrets   map[string][]string
+
+	doubts     []string
+	hasChecked bool
+}
+
+// maxDoubts is how many doubtful values a change names.
+const maxDoubts = 5
+
+// check checks some rows. place returns where the n-th of them is in the user's table, or "".
+func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) string) error {
+	c.definition = c.published.Definition
+	for n, i := range rows {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		r := &c.plan.Rows[i]
+		problems, err := c.checkRow(ctx, r)
+		if err != nil {
+			return fmt.Errorf("%w (%s)", err, c.placeOf(r, place(n), ""))
+		}
+		for _, p := range problems {
+			if slices.Contains(c.plan.Columns, p.Name) {
+				p.Name = c.placeOf(r, place(n), p.Name)
+			}
+			c.addProblem(p)
+		}
+	}
+	return c.err()
+}
+
+func (c *rowChecker) placeOf(r *planRow, place, column string) string {
+	if place == "" {
+		place = "row " + r.Name
+	}
+	if column == "" {
+		return place
+	}
+	return place + ", column " + column
+}
+
+func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Problem, error) {
+	request, err := c.plan.request(r)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
+	}
+	maps.Copy(request.Parameters, c.secrets)
+	problems := c.missing(r)
+
+	if c.hasChecked { // finding the results of other jobs takes time, and the answer would be the same
+		maps.DeleteFunc(request.Parameters, func(name string, _ []string) bool {
+			return c.plan.Fixed[name] != nil && c.definition.Input(name) != nil
+		})
+	}
+	c.hasChecked = true
+	doubts, err := c.jobs.Check(ctx, c.caller, c.published, request, false)
+	if invalid, isInvalid := errors.AsType[*jobs.InvalidError](err); isInvalid {
+		return append(problems, invalid.Problems...), nil
+	}
+	for _, p := range doubts {
+		if len(c.doubts) < maxDoubts && !slices.Contains(c.doubts, p.Error()) {
+			c.doubts = append(c.doubts, p.Error())
+		}
+	}
+	return problems, err
+}
+
+// missing returns the required parameters and inputs that a row lacks.
+func (c *rowChecker) missing(r *planRow) (problems []definition.Problem) {
+	need := func(name string, isRequired bool) {
+		if isRequired && len(c.plan.value(r, name)) == 0 && len(c.secrets[name]) == 0 {
+			problems = append(problems, definition.Problem{Name: name, Why: "must be given", Missing: true})
+		}
+	}
+	for _, p := range c.definition.Parameters {
+		need(p.Name, p.Required)
+	}
+	for _, in := range c.definition.Inputs {
+		need(in.Name, in.Required && in.Default == "")
+	}
+	return problems
+}

@@ -1,0 +1,200 @@
+package sweeps
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/definition"
+	"consort/shared/setting"
+)
+
+// Kind is where the cells of a column come from.
+type Kind int
+
+// The kinds of columns, in their order.
+const (
+	Varied   Kind = iota // a parameter, input or resource that varies
+	Changed              // one that only retries have changed
+	Returned             // a value that the code has returned
+)
+
+// Column is a column of a sheet. A returned value can have the name of another column.
+type Column struct {
+	Name                   string
+	Kind                   Kind
+	Type                   command.Value_Type
+	Unit, UCD, Description string
+	IsInput                bool
+
+	// Cell returns the value of a row with all its digits, or "" if it has none. An input has the name of its file, or
+	// of the row that it comes from. Several values have blanks between them.
+	Cell func(row int) string
+}
+
+// RunLimitColumn is the name of the column for run limits that retries have changed.
+const RunLimitColumn = "run_limit"
+
+// Columns returns what varies, what retries have changed, and what the code has returned.
+func (s *Sheet) Columns() []Column {
+	var all []Column
+	for _, name := range s.plan.Columns {
+		all = append(all, s.givenColumn(name, Varied))
+	}
+	for _, name := range s.changed {
+		all = append(all, s.givenColumn(name, Changed))
+	}
+	for _, c := range s.returned {
+		if c.Type == noType {
+			c.Type = command.Value_NUMBER
+		}
+		c.Cell = func(row int) string {
+			for _, v := range s.Row(row).Values {
+				if v.Name == c.Name {
+					return v.Text
+				}
+			}
+			return ""
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (s *Sheet) givenColumn(name string, kind Kind) Column {
+	if name == setting.RunLimitField {
+		return s.runLimitColumn()
+	}
+	c, usual := Column{Name: name, Kind: kind, Type: typeOf(s.Definition, name)}, defaultOf(s.Definition, name)
+	if p := s.Definition.Parameter(name); p != nil {
+		c.Unit, c.UCD, c.Description = p.Unit, p.UCD, cmp.Or(p.Title, p.Description)
+	}
+	if in := s.Definition.Input(name); in != nil {
+		c.IsInput, c.Description = true, cmp.Or(in.Title, in.Description)
+	}
+	c.Cell = func(row int) string {
+		switch items := s.plan.value(&s.plan.Rows[row], name); len(items) {
+		case 0:
+			return strings.Join(usual, " ")
+		case 1:
+			return items[0].Text
+		default:
+			return strings.Join(itemTexts(items), " ")
+		}
+	}
+	return c
+}
+
+func (s *Sheet) runLimitColumn() Column {
+	usual := setting.Find(setting.RunLimitField).Texts(&setting.Values{
+		RunLimit: new(int64(s.Definition.Duration.Default.Std().Seconds())),
+	})
+	return Column{
+		Name: RunLimitColumn, Kind: Changed, Type: command.Value_WHOLE, Unit: "s", Description: "Run limit",
+		Cell: func(row int) string {
+			const field = setting.RunLimitField
+			return slices.Concat(s.plan.Rows[row].Settings[field], s.plan.Settings[field], usual)[0]
+		},
+	}
+}
+
+// changedNames returns the names that retries have changed, except those that vary anyway.
+func (p *plan) changedNames() (names []string) {
+	add := func(name string) {
+		if !slices.Contains(names, name) && !slices.Contains(p.Columns, name) {
+			names = append(names, name)
+		}
+	}
+	for i := range p.Rows {
+		for name := range p.Rows[i].Changes {
+			add(name)
+		}
+		if len(p.Rows[i].Settings[setting.RunLimitField]) > 0 {
+			add(setting.RunLimitField)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// resourceKind returns the resource with the name of a field, or nil.
+func resourceKind(name string) *definition.ResourceKind {
+	for i, kind := range definition.ResourceKinds {
+		if strings.EqualFold(kind.Field(), name) {
+			return &definition.ResourceKinds[i]
+		}
+	}
+	return nil
+}
+
+func isSize(name string) bool {
+	return name == definition.ResourcePrefix+"memory" || name == definition.ResourcePrefix+"scratch"
+}
+
+// defaultOf returns what a job gets for a name without a value.
+func defaultOf(d *definition.Definition, name string) []string {
+	if p := d.Parameter(name); p != nil {
+		return p.Default
+	}
+	if kind := resourceKind(name); kind != nil {
+		usual, _, _ := kind.Limits(d.Limits)
+		return []string{usual}
+	}
+	return nil
+}
+
+// typeOf returns the type of the cells of a parameter, input or resource.
+func typeOf(d *definition.Definition, name string) command.Value_Type {
+	switch p := d.Parameter(name); {
+	case p == nil && isResource(name) && !isSize(name):
+		return command.Value_WHOLE
+	case p == nil || p.ArraySize != "" || p.Multiplicity.Many() && len(p.Default) > 1:
+		return command.Value_TEXT
+	case p.Type == definition.Boolean:
+		return command.Value_BOOLEAN
+	case p.Type == definition.Int || p.Type == definition.Long:
+		return command.Value_WHOLE
+	case p.Type.Numeric():
+		return command.Value_NUMBER
+	}
+	return command.Value_TEXT
+}
+
+func isNumber(t command.Value_Type) bool {
+	return t == command.Value_WHOLE || t == command.Value_NUMBER
+}
+
+// maxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
+const maxReturned = 500
+
+// addReturned adds the columns that the values of a row need. A column gets a type that fits all its cells.
+func (s *Sheet) addReturned(values []*command.Value) {
+	for n, v := range values {
+		i := n // mostly, all rows have the same values
+		if i >= len(s.returned) || s.returned[i].Name != v.Name {
+			i = slices.IndexFunc(s.returned, func(c Column) bool { return c.Name == v.Name })
+		}
+		if i < 0 && len(s.returned) == maxReturned {
+			continue
+		}
+		if i < 0 {
+			i, s.returned = len(s.returned), append(s.returned, Column{Name: v.Name, Kind: Returned, Type: noType})
+		}
+
+		c := &s.returned[i]
+		c.Unit = cmp.Or(c.Unit, v.Unit)
+		switch {
+		case v.Text == "" || v.Type == c.Type:
+		case c.Type == noType:
+			c.Type = v.Type
+		case isNumber(c.Type) && isNumber(v.Type):
+			c.Type = command.Value_NUMBER
+		default:
+			c.Type = command.Value_TEXT
+		}
+	}
+}
+
+// noType is the type of a column whose cells were all empty so far.
+const noType command.Value_Type = -1

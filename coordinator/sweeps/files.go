@@ -1,0 +1,117 @@
+package sweeps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/shared/ids"
+)
+
+// Requests name files by their SHA-256. A hash alone gives no access: the file must be an input of the owner already.
+
+// Missing returns those files that p must upload before a submit under a name can use them.
+func (s *Service) Missing(ctx context.Context, p auth.Principal, name string, files []content.File) ([]content.File, error) {
+	if err := s.allowNew(p, name); err != nil {
+		return nil, err
+	}
+	_, _, missing, err := s.sortFiles(ctx, p.Owner(), name, files)
+	return missing, err
+}
+
+// sortFiles finds the files that a sweep does not hold: those that its owner has elsewhere, and the missing ones. id is
+// that of the sweep, or a new one.
+func (s *Service) sortFiles(
+	ctx context.Context, owner, name string, files []content.File,
+) (id string, owned, missing []content.File, err error) {
+	err = s.view(ctx, func(v *state.View) error {
+		r, err := v.SweepNamed(owner, name)
+		if id = r.GetId(); errors.Is(err, state.ErrNotFound) {
+			id = ids.NewSweep(s.cfg.WallClock())
+		} else if err != nil {
+			return err
+		}
+		for _, f := range files {
+			isHeld, isOwned, err := hasFile(v, id, owner, f)
+			switch {
+			case err != nil:
+				return err
+			case isHeld && !r.Pass.GetRelease():
+			case isOwned:
+				owned = append(owned, f)
+			default:
+				missing = append(missing, f)
+			}
+		}
+		return nil
+	})
+	return id, owned, missing, err
+}
+
+func hasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwned bool, err error) {
+	if !ids.ValidSHA256(f.SHA256) {
+		return false, false, fmt.Errorf("%w: %.80q is not a SHA-256", command.ErrInvalid, f.SHA256)
+	}
+	stored, err := v.Content(f.SHA256)
+	if errors.Is(err, state.ErrNotFound) || err == nil && stored.Size != f.Size {
+		return false, false, nil
+	}
+	if err != nil {
+		return false, false, err
+	}
+	if isHeld, err = v.SweepHolds(sweep, f.SHA256); err != nil {
+		return false, false, err
+	}
+	isOwned, err = v.OwnsInput(owner, f.Size, f.SHA256)
+	return isHeld, isOwned || f.Size == 0 && stored.Refs > 0, err // empty files do not count for anybody
+}
+
+// Hold keeps files that p has just uploaded for the sweep with a name, which need not exist yet. They count for p's
+// limit. Without a submit, they are released after a day.
+func (s *Service) Hold(ctx context.Context, p auth.Principal, name string, files []content.File) error {
+	if err := s.allowNew(p, name); err != nil {
+		return err
+	}
+	_, err := whileChanged(ctx, func() (string, error) {
+		return s.hold(ctx, p, &command.HoldSweepFiles{Id: ids.NewSweep(s.cfg.WallClock()), Owner: p.Owner(), Name: name}, files)
+	})
+	return err
+}
+
+// hold returns the id of the sweep.
+func (s *Service) hold(ctx context.Context, p auth.Principal, to *command.HoldSweepFiles, files []content.File) (string, error) {
+	id := to.Id
+	for some := range slices.Chunk(files, state.MaxHeldAtOnce) {
+		body := &command.HoldSweepFiles{Id: id, Owner: to.Owner, Name: to.Name}
+		for _, f := range some {
+			body.Files = append(body.Files, &command.File{Sha256: f.SHA256, Size: f.Size})
+		}
+		result, err := command.Do(ctx, s.cfg.Log, p.Command(body))
+		if err != nil {
+			return "", err
+		}
+		id = result.Sweep
+	}
+	return id, nil
+}
+
+// holdOwned makes a sweep hold files, given with their names, and returns its id.
+func (s *Service) holdOwned(
+	ctx context.Context, p auth.Principal, owner, name string, files map[content.File]string,
+) (string, error) {
+	id, owned, missing, err := s.sortFiles(ctx, owner, name, slices.Collect(maps.Keys(files)))
+	if err != nil {
+		return "", err
+	}
+	if len(missing) > 0 {
+		return "", fmt.Errorf("%w: the server does not have %s, such as %.200s; they were not uploaded, or have expired. "+
+			"Submit the sweep again with its files", command.ErrInvalid, count(len(missing), "file"), files[missing[0]])
+	}
+	return s.hold(ctx, p, &command.HoldSweepFiles{Id: id, Owner: owner, Name: name}, owned)
+}

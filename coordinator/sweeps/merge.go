@@ -1,0 +1,271 @@
+package sweeps
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// merger makes the next plan of a sweep from the stored one and that of a request.
+type merger struct {
+	old        *Sheet // nil for a new sweep
+	asked      *plan
+	definition *definition.Definition // of asked
+	generation uint64                 // of next
+
+	next    *plan
+	change  userapi.SweepChange
+	started []int // the rows of next that get a job
+	origins []int // of each of them: its row in asked, or -1
+
+	differences []string
+	expired     int
+}
+
+const maxDifferences = 5
+
+// merge fails if rows differ from the stored ones, unless they may be replaced.
+func (m *merger) merge(mayReplace bool) error {
+	next := *m.asked
+	m.next, next.Rows = &next, nil
+	asked := make(map[string]int, len(m.asked.Rows))
+	if m.old != nil {
+		if err := m.alignColumns(); err != nil {
+			return err
+		}
+		for i, r := range m.asked.Rows {
+			asked[r.Name] = i
+		}
+		m.mergeOldRows(asked)
+	}
+	for i, r := range m.asked.Rows {
+		if _, isNew := asked[r.Name]; isNew || m.old == nil {
+			m.change.New++
+			m.start(r, i)
+		}
+	}
+
+	if len(next.Rows) > 0 && m.change.Replaced > 0 && !mayReplace {
+		return fmt.Errorf("%w: the sweep %s exists, and differs in %s: %s. Nothing was changed. "+
+			"Use --replace to run such rows again, and what depends on them; or choose another name",
+			ErrDiffers, m.old.Record.Name, count(m.change.Replaced, "row"), strings.Join(m.differences, "; "))
+	}
+	if m.expired > 0 {
+		m.note("the files of %s have expired; to compute one again, delete its job and submit again",
+			count(m.expired, "completed row"))
+	}
+	return nil
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func (m *merger) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(m.change.Notes, text) {
+		m.change.Notes = append(m.change.Notes, text)
+	}
+}
+
+func (m *merger) start(r planRow, origin int) {
+	r.Since = m.generation
+	m.started, m.origins = append(m.started, len(m.next.Rows)), append(m.origins, origin)
+	m.next.Rows = append(m.next.Rows, r)
+}
+
+// alignColumns refuses other columns than the sweep has, except for resources. next gets the order of the old ones.
+func (m *merger) alignColumns() error {
+	old, asked := m.old.plan.Columns, m.asked.Columns
+	essential := func(names []string) []string {
+		return slices.DeleteFunc(slices.Sorted(slices.Values(names)), isResource)
+	}
+	if !slices.Equal(essential(old), essential(asked)) {
+		return fmt.Errorf("%w: the sweep %s varies %s, and not %s; choose another name, or delete it first",
+			ErrDiffers, m.old.Record.Name, strings.Join(old, ", "), strings.Join(asked, ", "))
+	}
+	m.next.Columns = slices.Clone(old)
+	for _, name := range asked {
+		if !slices.Contains(old, name) {
+			m.next.Columns = append(m.next.Columns, name)
+		}
+	}
+	for i := range m.asked.Rows {
+		m.asked.Rows[i].Cells = m.cellsOf(m.asked, &m.asked.Rows[i])
+	}
+	m.asked.Columns = m.next.Columns
+
+	m.next.Folders = maps.Clone(m.old.plan.Folders)
+	if m.next.Folders == nil {
+		m.next.Folders = m.asked.Folders
+	}
+	maps.Copy(m.next.Folders, m.asked.Folders)
+	return nil
+}
+
+// cellsOf returns the cells of a row of another plan in the columns of next.
+func (m *merger) cellsOf(p *plan, r *planRow) []item {
+	if slices.Equal(p.Columns, m.next.Columns) {
+		return r.Cells
+	}
+	cells := make([]item, len(m.next.Columns))
+	for i, name := range m.next.Columns {
+		if items := p.given(r, name); len(items) > 0 {
+			cells[i] = items[0]
+		}
+	}
+	return cells
+}
+
+// mergeOldRows adds the rows that the sweep has, and removes them from asked.
+func (m *merger) mergeOldRows(asked map[string]int) {
+	old, unnamed := m.old.plan, 0
+	isVersionSame := m.old.Definition.Version == m.definition.Version
+	isFixedSame := isVersionSame && slices.Equal(old.Columns, m.next.Columns) &&
+		maps.EqualFunc(old.Fixed, m.next.Fixed, sameItems)
+	if !isVersionSame {
+		m.differ("it has version %s, not %s", m.old.Definition.Version, m.definition.Version)
+	}
+
+	for i := range old.Rows {
+		before, state := &old.Rows[i], m.old.Row(i)
+		r, origin := *before, -1
+		if n, isAsked := asked[r.Name]; isAsked {
+			r.Cells, origin = m.asked.Rows[n].Cells, n
+			delete(asked, r.Name)
+		} else {
+			r.Cells = m.cellsOf(old, before)
+			unnamed++
+		}
+
+		runsAgain := origin >= 0 && state.HasFailed()
+		isSame := isFixedSame && sameItems(before.Cells, r.Cells) ||
+			isVersionSame && m.compare(before, &r, state.Job != "" && !runsAgain)
+		switch {
+		case !isSame:
+			m.change.Replaced++
+			r.Changes = keepResources(r.Changes)
+			m.start(r, origin)
+		case runsAgain:
+			m.change.Again++
+			m.start(r, origin)
+		default:
+			m.keep(r, state, origin >= 0)
+		}
+	}
+	if unnamed > 0 {
+		m.note("the sweep has %s that this submit does not have; such rows stay in it", count(unnamed, "row"))
+	}
+}
+
+func (m *merger) keep(r planRow, state *Row, isAsked bool) {
+	m.next.Rows = append(m.next.Rows, r)
+	if isAsked {
+		m.change.Kept++
+	}
+	if isAsked && state.Phase == uws.Completed && state.Expired {
+		m.expired++
+	}
+}
+
+func keepResources(changes map[string][]string) map[string][]string {
+	changes = maps.Clone(changes)
+	maps.DeleteFunc(changes, func(name string, _ []string) bool { return !isResource(name) })
+	return changes
+}
+
+func sameItems(a, b []item) bool { return slices.EqualFunc(a, b, item.same) }
+
+// compare reports whether the job of a row would get the same values, and updates what retries have changed in r. A
+// value is the same if it is that of the submit before, or that of a retry. Other resources are no difference, but a
+// row that keeps its job remembers those that the job got.
+func (m *merger) compare(before, r *planRow, keepsJob bool) (isSame bool) {
+	old := m.old.plan
+	isSame, r.Changes = true, maps.Clone(r.Changes)
+	for _, name := range slices.Concat(old.names(before), m.next.names(r)) {
+		now, had := m.orDefault(name, m.next.given(r, name)), m.orDefault(name, old.value(before, name))
+		switch {
+		case m.same(name, m.orDefault(name, old.given(before, name)), now):
+		case m.same(name, had, now):
+			delete(r.Changes, name)
+		case isResource(name):
+			m.note("%s has changed; that counts only for rows that get a new job", name)
+			if delete(r.Changes, name); keepsJob {
+				r.Changes = withChange(r.Changes, map[string][]string{name: itemTexts(had)})
+			}
+		default:
+			isSame = false
+			m.differIn(name, r, had, now)
+		}
+	}
+	return isSame
+}
+
+func withChange(old, change map[string][]string) map[string][]string {
+	if len(old) == 0 {
+		return maps.Clone(change)
+	}
+	merged := maps.Clone(old)
+	maps.Copy(merged, change)
+	return merged
+}
+
+func (m *merger) orDefault(name string, items []item) []item {
+	if len(items) == 0 {
+		return textItems(defaultOf(m.definition, name))
+	}
+	return items
+}
+
+func (m *merger) same(name string, a, b []item) bool {
+	if p := m.definition.Parameter(name); p != nil {
+		return p.Same(itemTexts(a), itemTexts(b))
+	}
+	return sameItems(a, b)
+}
+
+func (m *merger) differIn(name string, r *planRow, had, now []item) {
+	place := name
+	if slices.Contains(m.next.Columns, name) {
+		place = fmt.Sprintf("%s of row %s", name, r.Name)
+	}
+	before, after := describe(had), describe(now)
+	if before == after {
+		m.differ("%s comes from another sweep or result", place)
+		return
+	}
+	m.differ("%s was %s and is %s now", place, before, after)
+}
+
+func (m *merger) differ(format string, args ...any) {
+	switch text := fmt.Sprintf(format, args...); {
+	case slices.Contains(m.differences, text) || len(m.differences) > maxDifferences:
+	case len(m.differences) == maxDifferences:
+		m.differences = append(m.differences, "and more")
+	default:
+		m.differences = append(m.differences, text)
+	}
+}
+
+func describe(items []item) string {
+	var texts []string
+	for _, it := range items {
+		text := command.Clip(it.Text, 80)
+		if it.SHA256 != "" {
+			text += " (SHA-256 " + it.SHA256[:8] + "…)"
+		}
+		texts = append(texts, text)
+	}
+	if len(texts) == 0 {
+		return "not given"
+	}
+	return command.Clip(strings.Join(texts, ", "), 200)
+}

@@ -1,0 +1,162 @@
+package sweeps
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+)
+
+// The name of a row identifies it when its sweep is submitted again, and is the folder of its results.
+
+// maxLabel is the greatest length in bytes of a name that a user gives a row.
+const maxLabel = 100
+
+func rowNameProblem(name string) string {
+	switch {
+	case name == "":
+		return "the name of the row is empty"
+	case len(name) > maxLabel:
+		return fmt.Sprintf("the name of a row has at most %d bytes", maxLabel)
+	case strings.ContainsAny(name, `/\`) || filelist.CheckPath(name) != nil:
+		return "the name of a row must be possible as the name of a folder: without slashes and control characters"
+	}
+	return ""
+}
+
+// rowName joins the labels of a row. A name that is too long ends with a hash of all of it.
+func rowName(labels []string) string {
+	name := strings.Join(labels, "_")
+	if len(name) > state.MaxRowName {
+		return withHash(command.Clip(name, state.MaxRowName-9), name)
+	}
+	return name
+}
+
+func withHash(label, whole string) string {
+	sum := sha256.Sum256([]byte(whole))
+	return label + "~" + hex.EncodeToString(sum[:4])
+}
+
+// setLabels names the choices after their values and files. typed returns a cell as the user gave it.
+func (a *axis) setLabels(d *definition.Definition, typed func(row, column int) string) {
+	onlyResources := !slices.ContainsFunc(a.columns, func(name string) bool { return !isResource(name) })
+	parts := make([][]string, len(a.choices))
+	for column, name := range a.columns {
+		if isResource(name) && !onlyResources { // so that a row stays the same with more memory
+			continue
+		}
+		texts := make([]string, len(a.choices))
+		for row, c := range a.choices {
+			if texts[row] = c.cells[column].Text; d.Input(name) != nil {
+				texts[row] = typed(row, column)
+			}
+		}
+		if d.Input(name) != nil {
+			texts = fileLabels(texts)
+		}
+		for row, text := range texts {
+			parts[row] = append(parts[row], safeLabel(text))
+		}
+	}
+	for row := range a.choices {
+		a.choices[row].label = strings.Join(parts[row], "_")
+	}
+}
+
+// safeLabel makes a text fit for the name of a folder. Texts that differ stay different, unless only in blanks and "_".
+func safeLabel(text string) string {
+	if text == "" {
+		return "default"
+	}
+	isLossy := strings.Trim(text, ".") == ""
+	label := strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("._+-,=", r) {
+			return r
+		}
+		isLossy = isLossy || r != ' ' && r != '/' && r != ':'
+		return '_'
+	}, text)
+	if isLossy {
+		return withHash(label, text)
+	}
+	return label
+}
+
+// fileLabels returns the shortest labels that keep the files of a column apart: their names without the ending, else
+// with it, else their paths below the folder that all are in.
+func fileLabels(refs []string) []string {
+	paths := make([]string, len(refs))
+	for i, ref := range refs {
+		paths[i] = refPath(ref)
+	}
+	common := commonFolder(paths)
+	below := func(p string) string { return strings.TrimPrefix(p, common) }
+	for _, label := range []func(string) string{
+		func(p string) string { return stem(path.Base(p)) }, path.Base, func(p string) string { return stem(below(p)) }, below,
+	} {
+		if labels, areApart := labelsBy(refs, paths, label); areApart {
+			return labels
+		}
+	}
+	labels := make([]string, len(refs))
+	for i, ref := range refs { // URLs that differ only in their query, which can have a key
+		labels[i] = strings.Replace(withHash(stem(path.Base(paths[i])), ref), "~", "-", 1)
+	}
+	return labels
+}
+
+func labelsBy(refs, paths []string, label func(string) string) (labels []string, areApart bool) {
+	owners := map[string]string{}
+	for i, p := range paths {
+		text := ""
+		if p != "" {
+			text = label(p)
+		}
+		if owner, isTaken := owners[text]; isTaken && owner != refs[i] {
+			return nil, false
+		}
+		owners[text], labels = refs[i], append(labels, text)
+	}
+	return labels, true
+}
+
+// refPath returns the part of a reference to a file that looks like a path.
+func refPath(ref string) string {
+	if file, isFile := strings.CutPrefix(ref, "@"); isFile {
+		return path.Clean(file)
+	}
+	parsed := definition.ParseReference(ref)
+	if job, _, member, ok := parsed.JobResult(); ok {
+		return path.Join(job, member)
+	}
+	if u, err := url.Parse(parsed.Ref); err == nil && parsed.Kind == definition.FromURL {
+		return path.Join(u.Host, u.Path)
+	}
+	return ref
+}
+
+func commonFolder(paths []string) (folder string) {
+	isFirst := true
+	for _, p := range paths {
+		if isFirst && p != "" {
+			folder, isFirst = p[:strings.LastIndexByte(p, '/')+1], false
+		}
+		for p != "" && !strings.HasPrefix(p, folder) {
+			folder = folder[:strings.LastIndexByte(folder[:len(folder)-1], '/')+1]
+		}
+	}
+	return folder
+}
+
+// stem returns a name without its ending, such as ".fits.gz".
+func stem(name string) string { return strings.TrimSuffix(name, filelist.Ending(path.Base(name))) }

@@ -1,0 +1,238 @@
+package sweeps
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/setting"
+)
+
+const (
+	planFormat  = 1
+	maxPlanSize = 256 << 20 // bytes
+)
+
+// plan is all that users have asked of a sweep. It is stored as JSON, so names and tags must stay. A plan never changes:
+// a submit or a retry stores the next one. Rows keep their places in it.
+type plan struct {
+	Format   int                      `json:"format"`
+	Fixed    map[string][]item        `json:"fixed,omitempty"` // by the names of parameters, inputs and resources
+	Secrets  []secret                 `json:"secrets,omitempty"`
+	Settings map[string][]string      `json:"settings,omitempty"` // by their fields of UWS
+	Reuse    bool                     `json:"reuse,omitempty"`
+	Columns  []string                 `json:"columns"` // the names that vary
+	Rows     []planRow                `json:"rows"`
+	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
+}
+
+type planRow struct {
+	Name  string `json:"name"`
+	Cells []item `json:"cells"` // one for each column
+	// Since is the generation of the plan from which the row's job must be. An older job is outdated.
+	Since uint64 `json:"since"`
+
+	// What retries have changed: parameters and resources, and settings.
+	Changes  map[string][]string `json:"changes,omitempty"`
+	Settings map[string][]string `json:"settings,omitempty"`
+}
+
+// item is one value: a text, an uploaded file, or the result of a row of another sweep. The zero item is no value.
+type item struct {
+	Text string `json:"text,omitempty"` // in its standard spelling; the name of a file; the name of the other row
+
+	SHA256      string `json:"sha256,omitempty"`
+	Size        int64  `json:"size,omitempty"`
+	ContentType string `json:"type,omitempty"`
+	IsFolder    bool   `json:"folder,omitempty"`
+
+	Sweep  string `json:"sweep,omitempty"` // its id
+	Row    uint32 `json:"row,omitempty"`
+	Result string `json:"result,omitempty"`
+}
+
+// same reports whether two items give a job the same value. Files are compared by their content.
+func (a item) same(b item) bool {
+	if a.SHA256 != "" {
+		return a.SHA256 == b.SHA256 && a.IsFolder == b.IsFolder
+	}
+	return a == b
+}
+
+// secret is an encrypted file with the values of a parameter.
+type secret struct {
+	Name   string `json:"name"`
+	SHA256 string `json:"sha256"`
+	Size   int64  `json:"size"`
+}
+
+func (s secret) parameter() *command.Parameter {
+	return &command.Parameter{Name: s.Name, Secret: true, Sha256: s.SHA256, Size: s.Size}
+}
+
+func textItems(texts []string) (items []item) {
+	for _, text := range texts {
+		items = append(items, item{Text: text})
+	}
+	return items
+}
+
+func itemTexts(items []item) (texts []string) {
+	for _, it := range items {
+		texts = append(texts, it.Text)
+	}
+	return texts
+}
+
+// given returns what a submit has given a row for a name.
+func (p *plan) given(r *planRow, name string) []item {
+	column := slices.Index(p.Columns, name)
+	switch {
+	case column < 0:
+		return p.Fixed[name]
+	case r.Cells[column] == item{}:
+		return nil
+	}
+	return r.Cells[column : column+1]
+}
+
+// value returns what the job of a row gets for a name.
+func (p *plan) value(r *planRow, name string) []item {
+	if texts, isChanged := r.Changes[name]; isChanged {
+		return textItems(texts)
+	}
+	return p.given(r, name)
+}
+
+// names returns all names for which a row can have a value.
+func (p *plan) names(r *planRow) []string {
+	names := slices.Concat(p.Columns, slices.Collect(maps.Keys(p.Fixed)), slices.Collect(maps.Keys(r.Changes)))
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// request returns the request for the job of a row, without secrets and without the results of other rows.
+func (p *plan) request(r *planRow) (jobs.Request, error) {
+	request := jobs.Request{Parameters: map[string][]string{}}
+	for _, name := range p.names(r) {
+		for _, it := range p.value(r, name) {
+			switch {
+			case it.SHA256 != "":
+				request.Uploads = append(request.Uploads, p.upload(name, it))
+			case it.Sweep == "":
+				request.Parameters[name] = append(request.Parameters[name], it.Text)
+			}
+		}
+	}
+
+	var err error
+	request.Values, err = setting.Take(func(field string) []string {
+		if texts, isChanged := r.Settings[field]; isChanged {
+			return texts
+		}
+		return p.Settings[field]
+	})
+	return request, err
+}
+
+func (p *plan) upload(name string, it item) jobs.Upload {
+	u := jobs.Upload{
+		Name: name, FileName: it.Text, ContentType: it.ContentType, Content: content.File{SHA256: it.SHA256, Size: it.Size},
+	}
+	if it.IsFolder {
+		u.Folder = p.Folders[it.SHA256]
+	}
+	return u
+}
+
+// items iterates over the fixed values, and over those of some rows.
+func (p *plan) items(rows []int) iter.Seq[item] {
+	return func(yield func(item) bool) {
+		lists := slices.Collect(maps.Values(p.Fixed))
+		for _, i := range rows {
+			lists = append(lists, p.Rows[i].Cells)
+		}
+		for _, list := range lists {
+			for _, it := range list {
+				if !yield(it) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// files returns the stored files that some rows need, with their names.
+func (p *plan) files(rows []int) map[content.File]string {
+	files, listed := map[content.File]string{}, map[string]bool{}
+	for it := range p.items(rows) {
+		if it.SHA256 != "" && !it.IsFolder {
+			files[content.File{SHA256: it.SHA256, Size: it.Size}] = it.Text
+		}
+		if !it.IsFolder || listed[it.SHA256] {
+			continue
+		}
+		listed[it.SHA256] = true
+		for _, e := range p.Folders[it.SHA256] {
+			if e.SHA256 != "" {
+				files[content.File{SHA256: e.SHA256, Size: e.Size}] = e.Path
+			}
+		}
+	}
+	return files
+}
+
+// sources returns the ids of the sweeps from which rows take inputs.
+func (p *plan) sources() (ids []string) {
+	for i := range p.Rows {
+		for _, it := range p.Rows[i].Cells {
+			if it.Sweep != "" && !slices.Contains(ids, it.Sweep) {
+				ids = append(ids, it.Sweep)
+			}
+		}
+	}
+	return ids
+}
+
+func isResource(name string) bool { return strings.HasPrefix(name, definition.ResourcePrefix) }
+
+func (s *Service) storePlan(ctx context.Context, p *plan) (*command.File, error) {
+	data, err := json.Marshal(p)
+	if err != nil {
+		return nil, fmt.Errorf("encode the plan of a sweep: %w", err)
+	}
+	if len(data) > maxPlanSize {
+		return nil, fmt.Errorf("%w: the values of all rows need more than %d MiB", command.ErrTooLarge, maxPlanSize>>20)
+	}
+	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(data), maxPlanSize)
+	if err != nil {
+		return nil, fmt.Errorf("store the plan of a sweep: %w", err)
+	}
+	return &command.File{Sha256: stored.SHA256, Size: stored.Size}, nil
+}
+
+func (s *Service) readPlan(sha256 string) (*plan, error) {
+	f, err := s.cfg.Files.Open(sha256)
+	if err != nil {
+		return nil, fmt.Errorf("open the plan of a sweep: %w", err)
+	}
+	defer f.Close()
+	p := new(plan)
+	if err := json.NewDecoder(f).Decode(p); err != nil {
+		return nil, fmt.Errorf("read the plan of a sweep: %w", err)
+	}
+	if p.Format != planFormat {
+		return nil, fmt.Errorf("the plan of a sweep has format %d, and this program knows only %d", p.Format, planFormat)
+	}
+	return p, nil
+}

@@ -1,0 +1,195 @@
+package sweeps
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/userapi"
+	"consort/shared/usertext"
+)
+
+// maxProblems is how many problems one error names.
+const maxProblems = 20
+
+// reader reads the names and values that a user has typed, and collects what is wrong with them.
+type reader struct {
+	definition *definition.Definition
+	files      map[string]userapi.SweepFile // by their paths
+	read       map[string]item              // the files that were read
+	folders    map[string]filelist.List
+
+	problems []definition.Problem
+	more     int // problems that did not fit
+}
+
+func (r *reader) add(place, text, why string) {
+	r.addProblem(definition.Problem{Name: cmp.Or(place, "rows"), Value: command.Clip(text, 100), Why: why})
+}
+
+func (r *reader) addProblem(p definition.Problem) {
+	switch {
+	case slices.Contains(r.problems, p):
+	case len(r.problems) < maxProblems:
+		r.problems = append(r.problems, p)
+	default:
+		r.more++
+	}
+}
+
+func (r *reader) err() error {
+	if len(r.problems) == 0 {
+		return nil
+	}
+	problems := r.problems
+	if r.more > 0 {
+		problems = append(problems, definition.Problem{Name: "rows", Why: fmt.Sprint("and ", r.more, " more problems")})
+	}
+	return &jobs.InvalidError{Problems: problems}
+}
+
+// name returns the declared name of a parameter, input or resource, or "" after a problem.
+func (r *reader) name(place, typed string) string {
+	d, name := r.definition, usertext.Trim(typed)
+	if p := d.Parameter(name); p != nil {
+		return p.Name
+	}
+	if in := d.Input(name); in != nil {
+		return in.Name
+	}
+	if kind := resourceKind(name); kind != nil {
+		return kind.Field()
+	}
+
+	var known []string
+	for _, p := range d.Parameters {
+		known = append(known, p.Name)
+	}
+	for _, in := range d.Inputs {
+		known = append(known, in.Name)
+	}
+	known = append(known, definition.ResourcePrefix+"memory and other resources")
+	if place == "" {
+		place, name = command.Clip(cmp.Or(name, `""`), 100), ""
+	}
+	r.add(place, name, fmt.Sprintf("%s has no such parameter or input; available: %s", d.Name, strings.Join(known, ", ")))
+	return ""
+}
+
+// cell reads one value. An empty text is no value.
+func (r *reader) cell(place, name, text string) item {
+	if text == "" {
+		return item{}
+	}
+	if p := r.definition.Parameter(name); p != nil && p.Multiplicity.Min > 1 {
+		r.add(name, "", "needs several values in each job, so it cannot vary")
+		return item{}
+	}
+	if items := r.items(place, name, []string{text}); len(items) > 0 {
+		return items[0]
+	}
+	return item{}
+}
+
+// items reads the values of a parameter, input or resource, and returns them in their standard spelling.
+func (r *reader) items(place, name string, texts []string) (items []item) {
+	if r.definition.Input(name) != nil {
+		for _, text := range texts {
+			if text != "" {
+				items = append(items, r.input(place, text))
+			}
+		}
+		return items
+	}
+
+	given := map[string][]string{name: texts}
+	var problems []definition.Problem
+	if kind := resourceKind(name); kind != nil {
+		var asked definition.Resources
+		asked, problems = r.definition.Resources(given)
+		texts = []string{kind.Text(asked)}
+		if len(problems) > 0 && !isSize(name) { // it can depend on another resource; the check of the row decides
+			texts, problems = given[name], nil
+		}
+	} else {
+		var values definition.Values
+		values, problems = r.definition.Check(given, false)
+		texts, _ = values.Get(name)
+	}
+	for _, p := range problems {
+		if p.Name == name {
+			p.Name = place
+		}
+		r.addProblem(p)
+	}
+	return textItems(texts)
+}
+
+func (r *reader) input(place, text string) item {
+	key, isFile := strings.CutPrefix(text, "@")
+	if !isFile {
+		return item{Text: definition.ParseReference(text).Ref}
+	}
+	if it, isRead := r.read[key]; isRead {
+		return it
+	}
+
+	f, isKnown := r.files[key]
+	it := item{Text: path.Base(key), SHA256: f.SHA256, Size: f.Size, ContentType: command.Clip(f.ContentType, 255)}
+	var err error
+	switch {
+	case !isKnown:
+		err = fmt.Errorf("this file did not come with the request")
+	case f.SHA256 == "":
+		it, err = r.folder(it.Text, f.Members)
+	default:
+		err = checkFile(f)
+	}
+	if err != nil {
+		r.add(place, text, err.Error())
+	}
+	if r.read == nil {
+		r.read = map[string]item{}
+	}
+	r.read[key] = it
+	return it
+}
+
+func checkFile(f userapi.SweepFile) error {
+	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 || f.Size > jobs.MaxUploadSize {
+		return fmt.Errorf("a file needs a SHA-256 and a size of at most %d GiB", jobs.MaxUploadSize>>30)
+	}
+	return nil
+}
+
+func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item, error) {
+	entries := []filelist.Entry{{Path: name + "/"}}
+	for below, f := range members {
+		e := filelist.Entry{Path: name + "/" + below}
+		if !filelist.IsFolder(below) {
+			if err := checkFile(f); err != nil {
+				return item{}, err
+			}
+			e.SHA256, e.Size = f.SHA256, f.Size
+		}
+		entries = append(entries, e)
+	}
+	list, err := filelist.New(entries)
+	if err != nil {
+		return item{}, err
+	}
+
+	it := item{Text: name, SHA256: filelist.Hash(list.Text()), Size: list.Size(), IsFolder: true}
+	if r.folders == nil {
+		r.folders = map[string]filelist.List{}
+	}
+	r.folders[it.SHA256] = list
+	return it, nil
+}

@@ -1,0 +1,199 @@
+package sweeps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+	"consort/shared/uws"
+)
+
+// Limits of one StartRows. Other commands wait for it for a few milliseconds.
+const (
+	jobsPerCommand  = 25
+	bytesPerCommand = 48 << 10
+)
+
+// starter makes the jobs of the rows of one sheet.
+type starter struct {
+	*Service
+	sheet     *Sheet
+	sources   map[string]*Sheet
+	owner     auth.Principal
+	published *definitions.Published
+	secrets   map[string][]string
+}
+
+// startRows gives jobs to the first rows that have none and whose inputs are there, at most limit.
+func (s *Service) startRows(ctx context.Context, id string, limit int) (err error) {
+	st := &starter{Service: s}
+	if st.sheet, err = s.sheet(id); err != nil {
+		return err
+	}
+	if st.sources, err = s.sourcesOf(st.sheet); err != nil {
+		return err
+	}
+	rows := st.readyRows(limit)
+	if len(rows) == 0 {
+		return nil
+	}
+	st.owner = s.cfg.Guard.ActingFor(st.sheet.Record.Owner)
+	if st.published, err = s.cfg.Definitions.Get(versionOf(st.sheet.Record)); err != nil {
+		return err
+	}
+	if st.secrets, err = s.readSecrets(st.sheet.plan); err != nil {
+		return err
+	}
+
+	var bodies []*command.CreateJob
+	for _, i := range rows {
+		body, err := st.job(ctx, i)
+		if err != nil {
+			return err
+		}
+		bodies = append(bodies, body)
+	}
+	return st.propose(ctx, bodies)
+}
+
+func (st *starter) readyRows(limit int) (rows []int) {
+	for i := 0; i < st.sheet.Len() && len(rows) < limit; i++ {
+		if st.sheet.stored(i).GetPhase() == "" && st.hasInputs(&st.sheet.plan.Rows[i]) {
+			rows = append(rows, i)
+		}
+	}
+	return rows
+}
+
+// hasInputs reports whether all rows have ended from which a row takes inputs.
+func (st *starter) hasInputs(r *planRow) bool {
+	if len(st.sources) == 0 {
+		return true
+	}
+	for i := range r.Cells {
+		if source := st.sources[r.Cells[i].Sweep]; source != nil && !source.Row(int(r.Cells[i].Row)).Phase.Final() {
+			return false
+		}
+	}
+	return true
+}
+
+// job returns the command for the job of a row. If the row cannot run, the job is in ERROR and says why.
+func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
+	r, record := &st.sheet.plan.Rows[i], st.sheet.Record
+	request, err := st.sheet.plan.request(r)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(request.Parameters, st.secrets)
+	request.Notify = nil
+	if request.Label == nil {
+		request.Label = new(label(record.Name, r.Name))
+	}
+
+	row := &command.RowOfSweep{Index: uint32(i), Name: r.Name}
+	failure, failedBy := st.addSources(r, &request, row)
+	var body *command.CreateJob
+	if failure == "" {
+		body, err = st.cfg.Jobs.Prepare(ctx, st.owner, jobs.CreateRequest{
+			Definition: versionOf(record), Request: request, Run: true, Reuse: st.sheet.plan.Reuse,
+		})
+		if err != nil && !isFinal(err) {
+			return nil, err
+		}
+		if err != nil {
+			failure = cannotStart(err)
+		}
+	}
+	if failure != "" {
+		body = st.cfg.Jobs.PrepareFailed(st.owner, st.published, request, failure)
+		body.FailedBy = failedBy
+	}
+	body.Row = row
+	return body, nil
+}
+
+func label(sweep, row string) string {
+	text := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, sweep+" "+row))
+	if len(text) > jobs.MaxLabel {
+		text = append(text[:jobs.MaxLabel-1], '…')
+	}
+	return string(text)
+}
+
+// addSources adds the results of other rows to a request. If one did not complete, it returns why the job fails.
+func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.RowOfSweep) (failure, failedBy string) {
+	for column, it := range r.Cells {
+		if it.Sweep == "" {
+			continue
+		}
+		input, source := st.sheet.plan.Columns[column], st.sources[it.Sweep]
+		from := &command.RowOfSweep_Source{Sweep: it.Sweep, Index: it.Row}
+		row.From = append(row.From, from)
+		if source == nil {
+			failure, failedBy = fmt.Sprintf("input %s was to come from a sweep that was deleted", input), ""
+			continue
+		}
+
+		from.Job = source.stored(int(it.Row)).Job
+		request.Parameters[input] = []string{definition.ResultScheme + from.Job + "/" + it.Result}
+		if ended := source.Row(int(it.Row)); ended.Phase != uws.Completed && failure == "" {
+			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete", input, it.Text, source.Record.Name)
+			if failedBy = it.Sweep; ended.Job != "" {
+				failure += " (job " + ended.Job + ")"
+			}
+		}
+	}
+	return failure, failedBy
+}
+
+// isFinal reports whether the job of a row would always be refused.
+func isFinal(err error) bool {
+	return errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrNotFound) || errors.Is(err, command.ErrTooLarge)
+}
+
+func cannotStart(err error) string { return "the job could not be started: " + err.Error() }
+
+// propose creates jobs with few commands. If one is refused, it finds the job that caused it.
+func (st *starter) propose(ctx context.Context, bodies []*command.CreateJob) error {
+	for most := jobsPerCommand; len(bodies) > 0; {
+		n, size := 1, proto.Size(bodies[0])
+		for ; n < min(most, len(bodies)); n++ {
+			if size += proto.Size(bodies[n]); size > bytesPerCommand {
+				break
+			}
+		}
+		record := st.sheet.Record
+		_, err := st.do(ctx, &command.StartRows{Id: record.Id, Revision: record.Revision, Jobs: bodies[:n]})
+		isRefused := isFinal(err) || errors.Is(err, command.ErrIllegalPhase) || errors.Is(err, command.ErrOverLimit)
+
+		switch first := bodies[0]; {
+		case err == nil:
+			bodies = bodies[n:]
+		case isRefused && n > 1:
+			most = n / 2
+		case isRefused && first.ReuseOf != "":
+			first.ReuseOf = ""
+		case isFinal(err) && first.Failure == "":
+			first.Failure, first.Inputs = cannotStart(err), nil
+		default:
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+// Package sweeps runs many jobs of one definition as one piece of work. It knows nothing of HTTP.
+//
+//	plan.go            all values and rows of a sweep; one stored file
+//	submit.go, …       a request becomes a plan: expand.go makes its rows, merge.go compares them with the stored ones
+//	sheet.go, …        the plan and the state of its rows, in memory, for all that reads
+//	settle.go          takes outdated jobs out of their rows
+//	feed.go            on the leader: gives rows their jobs
+//
+// Package jobs checks and prepares each job as if its owner had submitted it.
+package sweeps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/coordinator/watch"
+	"consort/shared/ids"
+)
+
+// Config is the configuration of a Service.
+type Config struct {
+	Log         command.Log
+	State       jobs.State
+	Accounts    *state.Accounts
+	Files       jobs.Files
+	Jobs        *jobs.Service
+	Definitions *definitions.Service
+	Guard       *auth.Guard
+	Hub         *watch.Hub
+	Logger      *slog.Logger
+	WallClock   func() time.Time // this node's clock
+	// Passed returns the time up to which dates have certainly passed, or false while nothing may be deleted by a date.
+	Passed func() (time.Time, bool)
+}
+
+// Service is safe for concurrent use. Its methods take the name of one of the caller's sweeps, OWNER:NAME, or an id.
+// They fail with command.ErrNotFound for a sweep that the caller may not read.
+type Service struct {
+	cfg    Config
+	sheets sheetCache
+}
+
+// New returns a Service.
+func New(cfg Config) *Service { return &Service{cfg: cfg} }
+
+// view runs fn in one read transaction that contains every change acknowledged so far.
+func (s *Service) view(ctx context.Context, fn func(*state.View) error) error {
+	if err := s.cfg.Log.WaitRead(ctx); err != nil {
+		return err
+	}
+	return s.cfg.State.View(fn)
+}
+
+// checkLevel refuses sweeps while older nodes could not apply their commands.
+func (s *Service) checkLevel() error {
+	if s.cfg.State.Level() < command.LevelSweeps {
+		return fmt.Errorf("%w: sweeps need feature level %d; an operator raises it with: consort cluster upgrade",
+			command.ErrInvalid, command.LevelSweeps)
+	}
+	return nil
+}
+
+// find returns a sweep with which p may do something.
+func (s *Service) find(ctx context.Context, p auth.Principal, name string, a auth.Action) (r *state.Sweep, err error) {
+	err = s.view(ctx, func(v *state.View) error {
+		if ids.ValidSweep(name) {
+			r, err = v.Sweep(name)
+		} else if colon := strings.LastIndexByte(name, ':'); colon >= 0 {
+			r, err = v.SweepNamed(name[:colon], name[colon+1:])
+		} else {
+			r, err = v.SweepNamed(p.Owner(), name)
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, err
+	}
+	if err != nil || !r.IsVisible() || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) != nil {
+		return nil, cmp.Or(s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster), errNoSweep(name))
+	}
+	return r, s.cfg.Guard.Allow(p, a, auth.Sweep(r))
+}
+
+func errNoSweep(name string) error {
+	return fmt.Errorf("%w: there is no sweep %.100q", command.ErrNotFound, name)
+}
+
+// Open returns a sweep with its rows.
+func (s *Service) Open(ctx context.Context, p auth.Principal, name string) (*Sheet, error) {
+	r, err := s.find(ctx, p, name, auth.ReadJob)
+	if err != nil {
+		return nil, err
+	}
+	return s.sheet(r.Id)
+}
+
+// Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait.
+func (s *Service) Wait(
+	ctx context.Context, p auth.Principal, name string, version uint64, timeout time.Duration,
+) (*Sheet, error) {
+	r, err := s.find(ctx, p, name, auth.ReadJob)
+	if err != nil {
+		return nil, err
+	}
+	end, err := s.cfg.Jobs.BeginWait(p)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	sub := s.cfg.Hub.Subscribe(watch.Job(r.Id))
+	defer sub.Close()
+
+	timer := time.NewTimer(min(timeout, jobs.MaxWait))
+	defer timer.Stop()
+	for {
+		sheet, err := s.Open(ctx, p, r.Id)
+		if err != nil || sheet.Record.Version != version || sub.Closed() {
+			return sheet, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-timer.C:
+			return s.Open(ctx, p, r.Id)
+		case <-sub.C():
+		}
+	}
+}
+
+// List returns up to limit sweeps that were created before a time, the newest first: those of p, and those shared with
+// p. 0 is any time.
+func (s *Service) List(ctx context.Context, p auth.Principal, beforeUs int64, limit int) (all []*state.Sweep, err error) {
+	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+		return nil, err
+	}
+	err = s.view(ctx, func(v *state.View) error {
+		if all, err = v.SweepsOf(p.Owner(), beforeUs, limit); err != nil {
+			return err
+		}
+		for _, reader := range s.cfg.Guard.ReaderNames(p) {
+			shared, err := v.SweepsSharedWith(reader, beforeUs, limit)
+			if err != nil {
+				return err
+			}
+			all = append(all, shared...)
+		}
+		return nil
+	})
+	slices.SortFunc(all, func(a, b *state.Sweep) int { return cmp.Compare(b.CreatedUs, a.CreatedUs) })
+	all = slices.CompactFunc(all, func(a, b *state.Sweep) bool { return a.Id == b.Id })
+	return all[:min(len(all), limit)], err
+}
+
+// Chain returns the sweeps from which a sweep takes inputs row by row, and those that take inputs from it, as far as p
+// may read them.
+func (s *Service) Chain(p auth.Principal, r *state.Sweep) (sources, dependents []*state.Sweep, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		for _, id := range r.Sources {
+			source, err := v.Sweep(id)
+			if err != nil && !errors.Is(err, state.ErrNotFound) {
+				return err
+			}
+			sources = append(sources, source)
+		}
+		dependents, err = v.DependentSweeps(r.Id)
+		return err
+	})
+	isHidden := func(other *state.Sweep) bool {
+		return !other.IsVisible() || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(other)) != nil
+	}
+	return slices.DeleteFunc(sources, isHidden), slices.DeleteFunc(dependents, isHidden), err
+}

@@ -1,0 +1,103 @@
+package sweeps
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"consort/coordinator/state"
+	"consort/shared/userapi"
+)
+
+func timeOf(us int64) time.Time {
+	if us == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(us).UTC()
+}
+
+// Summary returns what lists show of a sweep.
+func Summary(r *state.Sweep) userapi.Sweep {
+	c := r.Counts
+	return userapi.Sweep{
+		ID: r.Id, Name: r.Name, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.DefinitionVersion,
+		Varies: r.Varies, Phase: string(r.Phase()), Version: r.Version, Reason: r.Problem,
+		Created: timeOf(r.CreatedUs), Ended: timeOf(r.EndedUs),
+		Counts: userapi.SweepCounts{
+			Rows: int(r.Rows), Waiting: int(r.WithoutJob() + c.GetQueued()), Running: int(c.GetRunning()),
+			Held: int(c.GetHeld()), Completed: int(c.GetCompleted()), Failed: int(c.GetFailed()), Aborted: int(c.GetAborted()),
+		},
+	}
+}
+
+// View returns the sweep with its values and failures, but without its sources and readers.
+func (s *Sheet) View() userapi.Sweep {
+	view := Summary(s.Record)
+	view.Values, view.Failures = s.fixedValues(), s.failures()
+	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), timeOf(s.destructionUs)
+	if s.Record.HasWork() {
+		view.SecondsLeft = s.secondsLeft(view.Counts)
+	}
+	return view
+}
+
+// fixedValues returns the parameters, inputs and resources that all rows were given, and the defaults of parameters.
+func (s *Sheet) fixedValues() (all []userapi.Parameter) {
+	for _, p := range s.Definition.Parameters {
+		v := userapi.Parameter{Name: p.Name, Values: itemTexts(s.plan.Fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
+		isGiven := v.Values != nil || slices.ContainsFunc(s.plan.Secrets, func(given secret) bool { return given.Name == p.Name })
+		if v.Default = !isGiven; v.Default && !p.Secret {
+			v.Values = p.Default
+		}
+		if !slices.Contains(s.plan.Columns, p.Name) && (isGiven || p.Default != nil) {
+			all = append(all, v)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.plan.Fixed)) {
+		if s.Definition.Parameter(name) == nil {
+			all = append(all, userapi.Parameter{Name: name, Values: itemTexts(s.plan.Fixed[name])})
+		}
+	}
+	return all
+}
+
+// secondsLeft estimates the rest from the pace since the first job of this run of the sweep started. It is 0 until some
+// rows have ended.
+func (s *Sheet) secondsLeft(c userapi.SweepCounts) float64 {
+	const enough = 3
+	ended, firstUs, lastUs := 0, int64(0), int64(0)
+	for _, r := range s.rows {
+		if r == nil || r.StartedUs < s.Record.ResumedUs || r.EndedUs == 0 {
+			continue
+		}
+		if ended++; firstUs == 0 || r.StartedUs < firstUs {
+			firstUs = r.StartedUs
+		}
+		lastUs = max(lastUs, r.EndedUs)
+	}
+	if ended < enough {
+		return 0
+	}
+	return float64(lastUs-firstUs) / 1e6 / float64(ended) * (float64(c.Waiting) + float64(c.Running)/2)
+}
+
+// RowView returns a row for the JSON API, without its results. columns are those of Columns.
+func (s *Sheet) RowView(i int, columns []Column) userapi.SweepRow {
+	r := s.Row(i)
+	view := userapi.SweepRow{
+		Name: s.Name(i), Cells: map[string]string{}, Job: r.Job, Phase: string(r.Phase), Reason: r.Reason,
+		CoreSeconds: r.CoreSeconds, Expired: r.Expired,
+	}
+	for _, c := range columns {
+		switch cell := c.Cell(i); {
+		case cell == "":
+		case c.Kind != Returned:
+			view.Cells[c.Name] = cell
+		case view.Values == nil:
+			view.Values = map[string]string{c.Name: cell}
+		default:
+			view.Values[c.Name] = cell
+		}
+	}
+	return view
+}
