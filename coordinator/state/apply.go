@@ -109,7 +109,7 @@ func (b *batch) apply(c *command.Command, e Entry) (*command.Result, error) {
 	if last := b.meta.LastTimeUs; last > 0 && now-last > MinClockJump.Microseconds() {
 		b.meta.ClockJumpUs = now
 	}
-	b.meta.AppliedIndex, b.meta.AppliedTerm, b.meta.LastTimeUs, b.dirty = e.Index, e.Term, now, true
+	b.meta.AppliedIndex, b.meta.AppliedTerm, b.meta.LastTimeUs, b.dirty = e.Index, e.Term, t.now, true
 	return r, nil
 }
 

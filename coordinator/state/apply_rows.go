@@ -177,6 +177,7 @@ func (t *tx) startRows(c *command.StartRows) *command.Result {
 		t.saveSweep(s)
 	}
 	for _, job := range c.Jobs {
+		t.now++ // lists and the queue need a time of its own for each job
 		if !job.Run {
 			return refuse(command.Result_INVALID, "the job of a row cannot be a draft")
 		}

@@ -23,7 +23,10 @@ type Sheet struct {
 	returned      []Column // without their cells
 	coreSeconds   float64
 	destructionUs int64
+
+	// These are computed once, when they are needed.
 	failures      func() []failure
+	secondsPerRow func() float64
 }
 
 // Row is the state of a row.
@@ -172,7 +175,7 @@ func (s *Service) refresh(v *state.View, e *cachedSheet, record *state.Sweep) (*
 		next.rows[stored.Index], next.coreSeconds = row, next.coreSeconds+row.CoreSeconds
 		next.addReturned(row.Values)
 	}
-	next.failures = sync.OnceValue(next.groupFailures)
+	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
 	return &next, next.readDestruction(v)
 }
 

@@ -1,8 +1,10 @@
 package sweeps
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/state"
@@ -36,9 +38,39 @@ func (s *Sheet) View() userapi.Sweep {
 	view.Values, view.Failures = s.fixedValues(), s.failures()
 	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), timeOf(s.destructionUs)
 	if s.Record.HasWork() {
-		view.SecondsLeft = s.secondsLeft(view.Counts)
+		view.SecondsLeft = s.secondsPerRow() * (float64(view.Counts.Waiting) + float64(view.Counts.Running)/2)
 	}
 	return view
+}
+
+// Settings returns the settings of all rows, by their fields of UWS.
+func (s *Sheet) Settings() map[string][]string { return maps.Clone(s.plan.Settings) }
+
+// Fixed returns the values of all rows as a submit gives them, without secrets. The files are those of these values.
+func (s *Sheet) Fixed() (values map[string][]string, files map[string]userapi.SweepFile) {
+	values, files = map[string][]string{}, map[string]userapi.SweepFile{}
+	for name, items := range s.plan.Fixed {
+		for i, it := range items {
+			text := it.Text
+			if it.SHA256 != "" {
+				key := fmt.Sprintf("%s/%d/%s", name, i, it.Text)
+				text, files[key] = "@"+key, s.plan.fileView(it)
+			}
+			values[name] = append(values[name], text)
+		}
+	}
+	return values, files
+}
+
+func (p *plan) fileView(it item) userapi.SweepFile {
+	if !it.IsFolder {
+		return userapi.SweepFile{SHA256: it.SHA256, Size: it.Size, ContentType: it.ContentType}
+	}
+	members := map[string]userapi.SweepFile{}
+	for _, e := range p.Folders[it.SHA256][1:] { // the first is the folder itself
+		members[strings.TrimPrefix(e.Path, it.Text+"/")] = userapi.SweepFile{SHA256: e.SHA256, Size: e.Size}
+	}
+	return userapi.SweepFile{Size: it.Size, Members: members}
 }
 
 // fixedValues returns the parameters, inputs and resources that all rows were given, and the defaults of parameters.
@@ -61,9 +93,9 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	return all
 }
 
-// secondsLeft estimates the rest from the pace since the first job of this run of the sweep started. It is 0 until some
-// rows have ended.
-func (s *Sheet) secondsLeft(c userapi.SweepCounts) float64 {
+// measurePace returns the seconds from the end of one row to that of the next, since the first job of this run of the
+// sweep started. It is 0 until some rows have ended.
+func (s *Sheet) measurePace() float64 {
 	const enough = 3
 	ended, firstUs, lastUs := 0, int64(0), int64(0)
 	for _, r := range s.rows {
@@ -78,7 +110,7 @@ func (s *Sheet) secondsLeft(c userapi.SweepCounts) float64 {
 	if ended < enough {
 		return 0
 	}
-	return float64(lastUs-firstUs) / 1e6 / float64(ended) * (float64(c.Waiting) + float64(c.Running)/2)
+	return float64(lastUs-firstUs) / 1e6 / float64(ended)
 }
 
 // RowView returns a row for the JSON API, without its results. columns are those of Columns.

@@ -165,7 +165,13 @@ func selectRows(c *fiber.Ctx, sheet *sweeps.Sheet) ([]int, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sheet.Select(pairs.All("where"))
+	var where []string
+	for name, value := range pairs.All() {
+		if name == "where" {
+			where = append(where, value)
+		}
+	}
+	return sheet.Select(where)
 }
 
 func (h *Handlers) listRows(c *fiber.Ctx) error {
