@@ -63,9 +63,6 @@ func (h *Housekeeper) HeldUntil() time.Time {
 	return time.Time{}
 }
 
-// Passed is certainlyPassed for other work of the leader.
-func (h *Housekeeper) Passed() (time.Time, bool) { return h.certainlyPassed(h.cfg.Now()) }
-
 // certainlyPassed returns the time up to which dates have passed, both by the cluster's time and by this node's
 // clock. It returns false while nothing may be deleted because of a date.
 func (h *Housekeeper) certainlyPassed(now time.Time) (time.Time, bool) {

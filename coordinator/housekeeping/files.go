@@ -58,6 +58,9 @@ func (h *Housekeeper) removeStray(ctx context.Context, now time.Time, next *earl
 	if err := h.expireDrafts(ctx, now); err != nil {
 		return fmt.Errorf("expire drafts: %w", err)
 	}
+	if err := h.expireSweeps(ctx, now); err != nil {
+		return fmt.Errorf("expire the files of sweeps: %w", err)
+	}
 	return h.removeUnrecorded(ctx)
 }
 

@@ -383,10 +383,11 @@ func (t *tx) passJob(s *Sweep, j *Job) {
 	if s.Aborting && !isFinal(j) {
 		j = t.abort(j, "its sweep was aborted", false)
 	}
-	if s.Pass.Keep && !isArchived(j) {
+	if s.Pass.Keep && !isArchived(j) && j.DestructionUs != 0 {
 		after := proto.CloneOf(j)
-		chooseDestruction(after, s.GetDestructionUs())
-		t.saveJob(j, after)
+		if chooseDestruction(after, s.GetDestructionUs()); after.DestructionUs == 0 || after.DestructionUs > j.DestructionUs {
+			t.saveJob(j, after)
+		}
 	}
 	if share := s.Pass.Share; share != nil { // a job with too many readers of its own keeps them
 		t.changeSharing(j.Id, func(sharing *Sharing) *command.Result { return sharing.change(share) })

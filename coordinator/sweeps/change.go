@@ -37,6 +37,9 @@ func (s *Service) retry(ctx context.Context, p auth.Principal, name string, r *u
 	if err != nil {
 		return nil, err
 	}
+	if r.Key != "" && r.Key == old.plan.Key {
+		return s.repeated(ctx, p, old, new(userapi.SweepChange))
+	}
 	rows, err := old.Select(r.Where)
 	if err != nil {
 		return nil, err
@@ -54,7 +57,7 @@ func (s *Service) retry(ctx context.Context, p auth.Principal, name string, r *u
 
 	next := *old.plan
 	n := &saving{name: record.Name, old: old, plan: &next, generation: old.Record.Generation + 1, rows: rows}
-	next.Rows = slices.Clone(next.Rows)
+	next.Rows, next.Key = slices.Clone(next.Rows), r.Key
 	for _, i := range rows {
 		row := &next.Rows[i]
 		row.Since, row.Changes, row.Settings = n.generation, withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
@@ -121,7 +124,7 @@ func (s *Service) Delete(ctx context.Context, p auth.Principal, name string) err
 	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Delete: true})
 }
 
-// Keep sets the destruction time of all jobs of a sweep, also of later ones. The zero time is the latest that the
+// Keep keeps the files of all jobs of a sweep, also of later ones, at least until a time. The zero time is the latest that the
 // definition allows.
 func (s *Service) Keep(ctx context.Context, p auth.Principal, name string, until time.Time) error {
 	body := &command.ChangeSweep{DestructionUs: new(int64(0))}

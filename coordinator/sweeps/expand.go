@@ -45,7 +45,7 @@ type expansion struct {
 }
 
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {
-	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse}
+	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse, Key: r.Key}
 	e.readFixed(p, r.Values)
 	if r.Rows != nil {
 		e.readTable(r.Rows)
@@ -204,10 +204,7 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 	}
 
 	for n, line := range t.Rows {
-		c := choice{place: fmt.Sprint("line ", line.Line)}
-		if line.Line == 0 {
-			c.place = fmt.Sprint("row ", n+1)
-		}
+		c := choice{place: line.Place(n)}
 		if len(line.Cells) != len(t.Columns) {
 			e.add(c.place, "", fmt.Sprintf("has %d cells, and the table has %d columns", len(line.Cells), len(t.Columns)))
 			return

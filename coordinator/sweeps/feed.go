@@ -36,8 +36,7 @@ type feeder struct {
 // trouble is a series of errors of one sweep.
 type trouble struct{ since, retryAt time.Time }
 
-// Run gives rows their jobs, finishes changes of sweeps, and releases expired files, until ctx ends. Only the leader
-// runs it.
+// Run gives rows their jobs and finishes changes of sweeps, until ctx ends. Only the leader runs it.
 func (s *Service) Run(ctx context.Context) {
 	f := &feeder{Service: s}
 	s.cfg.Hub.Repeat(ctx, feedPause, time.Now, f.round)
@@ -45,20 +44,13 @@ func (s *Service) Run(ctx context.Context) {
 
 // round returns when the next round is due without an event; 0 if it is not.
 func (f *feeder) round(ctx context.Context) (nextUs int64) {
-	var open, expiring []*state.Sweep
+	var open []*state.Sweep
 	err := f.cfg.State.View(func(v *state.View) (err error) {
-		if open, err = v.OpenSweeps(); err == nil {
-			expiring, err = v.ExpiringSweeps(1)
-		}
+		open, err = v.OpenSweeps()
 		return err
 	})
 	if err != nil {
 		return time.Now().Add(retryPause).UnixMicro()
-	}
-	for _, r := range expiring {
-		if passed, isCertain := f.cfg.Passed(); isCertain && r.ExpiresUs <= passed.UnixMicro() {
-			_, _ = f.do(ctx, &command.ChangeSweep{Id: r.Id, ExpireUs: passed.UnixMicro()}) // or in the next round
-		}
 	}
 
 	// Later steps of a chain come first. Otherwise the first step would take all room that its owner has.

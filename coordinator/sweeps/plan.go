@@ -16,6 +16,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/setting"
+	"consort/shared/userapi"
 )
 
 const (
@@ -31,7 +32,9 @@ type plan struct {
 	Secrets  []secret                 `json:"secrets,omitempty"`
 	Settings map[string][]string      `json:"settings,omitempty"` // by their fields of UWS
 	Reuse    bool                     `json:"reuse,omitempty"`
-	Columns  []string                 `json:"columns"` // the names that vary
+	Key      string                   `json:"key,omitempty"` // idempotency key of the request that made the plan
+	Change   userapi.SweepChange      `json:"change"`        // the counts in its answer
+	Columns  []string                 `json:"columns"`       // the names that vary
 	Rows     []planRow                `json:"rows"`
 	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
 }

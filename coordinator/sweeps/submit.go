@@ -102,6 +102,9 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 	if err := m.merge(r.Replace); err != nil {
 		return nil, err
 	}
+	if old != nil && r.Key != "" && r.Key == old.plan.Key && !r.DryRun {
+		return s.repeated(ctx, p, old, &m.change)
+	}
 	if len(m.next.Rows) > sweep.MaxRows {
 		return nil, errTooManyRows(len(m.next.Rows))
 	}
@@ -126,6 +129,18 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 		name: r.Name, published: published, plan: m.next, generation: m.generation, rows: m.started, secrets: e.secrets,
 		old: old,
 	}, change)
+}
+
+// repeated answers a request that has the key of the sweep's last change. change is what it would do now.
+func (s *Service) repeated(
+	ctx context.Context, p auth.Principal, sheet *Sheet, change *userapi.SweepChange,
+) (*userapi.SweepChange, error) {
+	if change.New+change.Replaced > 0 {
+		return nil, command.ErrKeyConflict
+	}
+	first := sheet.plan.Change
+	first.Version = sheet.Record.DefinitionVersion
+	return &first, s.describe(ctx, p, sheet.Record.Id, &first)
 }
 
 // versionFor returns the version for a submit: the one that it names, else that of the sweep, else the current one.
@@ -203,6 +218,7 @@ func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change 
 	if err != nil {
 		return err
 	}
+	n.plan.Change = userapi.SweepChange{New: change.New, Again: change.Again, Replaced: change.Replaced, Kept: change.Kept}
 	if body.Plan, err = s.storePlan(ctx, n.plan); err != nil {
 		return err
 	}

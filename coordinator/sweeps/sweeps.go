@@ -40,8 +40,6 @@ type Config struct {
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	WallClock   func() time.Time // this node's clock
-	// Passed returns the time up to which dates have certainly passed, or false while nothing may be deleted by a date.
-	Passed func() (time.Time, bool)
 }
 
 // Service is safe for concurrent use. Its methods take the name of one of the caller's sweeps, OWNER:NAME, or an id.

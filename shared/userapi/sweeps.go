@@ -1,6 +1,9 @@
 package userapi
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // SubmitSweep is the body of POST /api/v1/sweeps. It creates a sweep, or does what the sweep with this name lacks.
 //
@@ -18,6 +21,9 @@ type SubmitSweep struct {
 	Replace bool `json:"replace,omitempty"` // rows that differ from those of the sweep run again
 	Reuse   bool `json:"reuse,omitempty"`   // jobs get the results of earlier ones that did the same
 	DryRun  bool `json:"dryRun,omitempty"`  // only check and count; files need not be uploaded
+
+	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
+	Key string `json:"-"`
 }
 
 // Each is a parameter, input or resource that varies. It has either Text or Values.
@@ -41,6 +47,14 @@ type RowsTable struct {
 type TableLine struct {
 	Line  int64    `json:"line,omitempty"` // of the user's file, for errors
 	Cells []string `json:"cells"`
+}
+
+// Place names the line for a message. n is its index in the table.
+func (l TableLine) Place(n int) string {
+	if l.Line == 0 {
+		return fmt.Sprint("row ", n+1)
+	}
+	return fmt.Sprint("line ", l.Line)
 }
 
 // SweepFile is a file, or a folder, of the user.
@@ -160,6 +174,7 @@ type RetrySweep struct {
 	Where    []string            `json:"where,omitempty"`    // NAME=VALUE, NAME<VALUE or NAME>VALUE; all must be true
 	Values   map[string][]string `json:"values,omitempty"`   // other parameters and resources for these rows
 	Settings map[string][]string `json:"settings,omitempty"` // likewise
+	Key      string              `json:"-"`                  // as in SubmitSweep
 }
 
 // KeepSweep is the body of PUT /api/v1/sweeps/{name}/destruction.

@@ -109,16 +109,16 @@ func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 			}
 			submitted.Computed, submitted.Retracted = computed(resp.Header), retracted(resp.Header)
 			submitted.Deprecated = resp.Header.Get(DeprecatedHeader) != ""
-			submitted.Warnings = warnings(resp.Header)
+			submitted.Warnings = headerTexts(resp.Header, WarningHeader)
 			return nil
 		},
 	})
 	return submitted, err
 }
 
-func warnings(header http.Header) []string {
+func headerTexts(header http.Header, name string) []string {
 	var all []string
-	for _, escaped := range header.Values(WarningHeader) {
+	for _, escaped := range header.Values(name) {
 		if text, err := url.PathUnescape(escaped); err == nil {
 			all = append(all, text)
 		}

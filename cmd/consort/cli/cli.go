@@ -116,8 +116,8 @@ Environment variables, used where the flag is not given:
 		&cobra.Group{ID: groupAccounts, Title: "Log in, and manage tokens, users and rights:"},
 		&cobra.Group{ID: GroupServe, Title: "Run a server:"},
 	)
-	for _, cmd := range []*cobra.Command{a.jobCommand(), a.definitionCommand(), a.siteCommand(), a.provCommand(),
-		a.usageCommand(), a.examplesCommand()} {
+	for _, cmd := range []*cobra.Command{a.jobCommand(), a.sweepCommand(), a.definitionCommand(), a.siteCommand(),
+		a.provCommand(), a.usageCommand(), a.examplesCommand()} {
 		cmd.GroupID = GroupUse
 		root.AddCommand(cmd)
 	}

@@ -24,15 +24,8 @@ type inputFolder struct {
 
 // openInputFolder returns a folder as a tar file, and its name. Links are sent as what they lead to.
 func (a *App) openInputFolder(dir string) (archive *filelist.Tar, name string, err error) {
-	if name, err = filepath.Abs(dir); err != nil {
-		return nil, "", err
-	}
-	f := &inputFolder{paths: map[string]string{}, notify: a.notify}
-	if f.root, err = filepath.EvalSymlinks(name); err != nil {
-		return nil, "", err
-	}
-	name = f.storedName(name)
-	if err := f.add(f.root, name, nil); err != nil {
+	f, name, err := a.readInputFolder(dir)
+	if err != nil {
 		return nil, "", err
 	}
 	list, err := filelist.New(f.entries)
@@ -43,6 +36,19 @@ func (a *App) openInputFolder(dir string) (archive *filelist.Tar, name string, e
 		return os.Open(f.paths[e.Path])
 	})
 	return archive, name, err
+}
+
+// readInputFolder lists the content of a folder, and returns its name.
+func (a *App) readInputFolder(dir string) (f *inputFolder, name string, err error) {
+	if name, err = filepath.Abs(dir); err != nil {
+		return nil, "", err
+	}
+	f = &inputFolder{paths: map[string]string{}, notify: a.notify}
+	if f.root, err = filepath.EvalSymlinks(name); err != nil {
+		return nil, "", err
+	}
+	name = f.storedName(name)
+	return f, name, f.add(f.root, name, nil)
 }
 
 // add adds a file, or a folder with its content. above has the folders in which it is.

@@ -12,6 +12,8 @@ import (
 	"consort/shared/uws"
 )
 
+const maxKeepDays = 100 * 365
+
 func (a *App) jobKeepCommand() *cobra.Command {
 	var (
 		days int
@@ -25,9 +27,8 @@ that are kept longer already stay so. "consort usage" shows which jobs expire ne
   consort job keep --label 'paper-*' --yes`,
 		f.idsOrFilters, nil)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		const maxDays = 100 * 365
-		if days < 1 || days > maxDays {
-			return usageError(cmd, "--days must be 1 to %d", maxDays)
+		if days < 1 || days > maxKeepDays {
+			return usageError(cmd, "--days must be 1 to %d", maxKeepDays)
 		}
 		c, err := a.client()
 		if err != nil {

@@ -313,9 +313,9 @@ func (a *App) addInputs(
 		}
 	}
 	for _, g := range given {
-		name, value, ok := strings.Cut(g, "=")
-		if !ok || name == "" || value == "" {
-			return closeFiles, usageError(cmd, "-f %s: expected NAME=@FILE, NAME=consort:JOB/RESULT or NAME=URL", g)
+		name, value, err := splitInput(cmd, g)
+		if err != nil {
+			return closeFiles, err
 		}
 		file, isFile := strings.CutPrefix(value, "@")
 		if !isFile {
@@ -348,6 +348,15 @@ func (a *App) addInputs(
 		s.Uploads = append(s.Uploads, userapi.Upload{Input: name, FileName: fileName, Content: f, Size: size})
 	}
 	return closeFiles, nil
+}
+
+// splitInput divides the value of -f.
+func splitInput(cmd *cobra.Command, given string) (name, value string, err error) {
+	name, value, ok := strings.Cut(given, "=")
+	if !ok || name == "" || value == "" {
+		return "", "", usageError(cmd, "-f %s: expected NAME=@FILE, NAME=consort:JOB/RESULT or NAME=URL", given)
+	}
+	return name, value, nil
 }
 
 // completeReference completes the job's id in consort:JOB/RESULT. It refuses the name of a file without @.

@@ -107,7 +107,7 @@ func withOptionalTimeout(ctx context.Context, limit time.Duration) (context.Cont
 func (a *App) waitForJob(ctx context.Context, c *userapi.Client, job userapi.Ref, limit time.Duration) error {
 	doc, err := a.waitWithProgress(ctx, c, job)
 	if err != nil {
-		return waitError(err, job.ID, limit)
+		return waitError(err, "job", job.ID, limit)
 	}
 	if doc.Info != nil {
 		a.warnNotes(job.ID, doc.Info.Notes)
@@ -128,18 +128,19 @@ func (a *App) waitWithProgress(ctx context.Context, c *userapi.Client, job usera
 	return c.Wait(ctx, job, options)
 }
 
-func waitError(err error, id string, limit time.Duration) error {
-	resume := "Wait again with: consort job wait " + id
+// waitError explains why the wait for a job or a sweep has ended early. kind is "job" or "sweep".
+func waitError(err error, kind, id string, limit time.Duration) error {
+	resume := "Wait again with: consort " + kind + " wait " + id
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		text := fmt.Sprintf("job %s has not ended within %s; it continues", id, config.Duration(limit))
+		text := fmt.Sprintf("%s %s has not ended within %s; it continues", kind, id, config.Duration(limit))
 		return &advice{&statusError{exitTimeout, text, err}, resume}
 	case errors.Is(err, context.Canceled):
-		return &advice{&statusError{exitInterrupted, "stopped waiting; job " + id + " continues", err}, resume}
+		return &advice{&statusError{exitInterrupted, "stopped waiting; " + kind + " " + id + " continues", err}, resume}
 	case userapi.IsNotFound(err):
-		return fmt.Errorf("job %s was deleted: %w", id, err)
+		return fmt.Errorf("%s %s was deleted: %w", kind, id, err)
 	}
-	return &advice{err, "The job continues. " + resume}
+	return &advice{err, "The " + kind + " continues. " + resume}
 }
 
 // phaseError returns nil if the job is COMPLETED, or an error with the exit status for its phase.

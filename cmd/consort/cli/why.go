@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -109,14 +110,19 @@ func (a *App) dryRun(ctx context.Context, c *userapi.Client, s *userapi.Submissi
 	} else {
 		err = a.printSiteAnswers(answers, "")
 	}
+	if err = cmp.Or(err, noSiteError(answers)); err == nil {
+		a.notify("The job is correct. It was not created.")
+	}
+	return err
+}
+
+// noSiteError fails if none of the sites that are online could run a job.
+func noSiteError(answers *userapi.SiteAnswers) error {
 	switch {
-	case err != nil:
-		return err
 	case len(answers.Sites) == 0:
 		return errors.New("no site is online; the job would wait for one")
 	case !slices.ContainsFunc(answers.Sites, func(s userapi.SiteAnswer) bool { return s.Accepts }):
 		return errors.New("no site that is online could run the job")
 	}
-	a.notify("The job is correct. It was not created.")
 	return nil
 }

@@ -103,6 +103,10 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 	if err := request.JSON(c, maxSweepBody, &r); err != nil {
 		return err
 	}
+	var err error
+	if r.Key, err = request.IdempotencyKey(c); err != nil {
+		return err
+	}
 	change, err := h.Sweeps.Submit(request.Context(c), p, r)
 	if err != nil {
 		return err
@@ -251,6 +255,10 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 func (h *Handlers) retrySweep(c *fiber.Ctx, p auth.Principal, name string) error {
 	var r userapi.RetrySweep
 	if err := request.JSON(c, maxBody, &r); err != nil {
+		return err
+	}
+	var err error
+	if r.Key, err = request.IdempotencyKey(c); err != nil {
 		return err
 	}
 	change, err := h.Sweeps.Retry(request.Context(c), p, name, r)

@@ -1,0 +1,297 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/flagvalue"
+	"consort/shared/userapi"
+)
+
+func (a *App) sweepCommand() *cobra.Command {
+	return commandGroup("sweep", "Run a code for many values or files, and get one table",
+		`A sweep is many jobs of one code as one piece of work. It has a name, values for all its jobs, and rows: each row has
+its own values or files, and one job.
+
+NAME is one of your sweeps. For a sweep that somebody shares with you, write OWNER:NAME.`,
+		a.sweepSubmitCommand(), a.sweepListCommand(), a.sweepGetCommand(), a.sweepWaitCommand(), a.sweepRetryCommand(),
+		a.sweepTableCommand(), a.sweepResultsCommand(), a.sweepAbortCommand(), a.sweepRemoveCommand(), a.sweepKeepCommand(),
+		a.sweepShareCommand())
+}
+
+// sweepAction makes a command whose first argument is the name of a sweep. most is the greatest number of arguments.
+func (a *App) sweepAction(
+	use, short, long, example string, most int, run func(ctx context.Context, c *userapi.Client, args []string) error,
+) *cobra.Command {
+	cmd := command(use, short, long, example, argumentCount(1, most), a.withClient(run))
+	cmd.ValidArgsFunction = a.completeFromServer(func(ctx context.Context, c *userapi.Client) ([]cobra.Completion, error) {
+		list, err := c.Sweeps(ctx, "", maxPage)
+		var names []cobra.Completion
+		for _, s := range list.Sweeps {
+			names = append(names, s.Name)
+		}
+		return names, err
+	})
+	return cmd
+}
+
+func (a *App) sweepListCommand() *cobra.Command {
+	cmd := command("ls", "List sweeps", "List your sweeps and those that others share with you, the newest first.",
+		"  consort sweep ls\n  consort sweep ls -o json", argumentCount(0, 0), a.withClient(a.listSweeps))
+	cmd.Aliases = []string{"list"}
+	return cmd
+}
+
+func (a *App) listSweeps(ctx context.Context, c *userapi.Client, _ []string) error {
+	all := []userapi.Sweep{}
+	for cursor := "0"; cursor != ""; {
+		page, err := c.Sweeps(ctx, cursor, maxPage)
+		if err != nil {
+			return explainOldServer(err)
+		}
+		all, cursor = append(all, page.Sweeps...), page.Next
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(all)
+	}
+	if len(all) == 0 {
+		a.notify("You have no sweeps. See: consort sweep submit --help")
+		return nil
+	}
+
+	var rows [][]string
+	for _, s := range all {
+		rows = append(rows, []string{
+			s.Name, s.Definition + "@" + s.DefinitionVersion, s.Phase, strconv.Itoa(s.Counts.Rows), countsText(s.Counts),
+			s.Owner, timeText(s.Created),
+		})
+	}
+	return a.printTable([]string{"NAME", "CODE", "PHASE", "ROWS", "PROGRESS", "OWNER", "CREATED (UTC)"}, rows)
+}
+
+// explainOldServer explains why a route for all sweeps was not found.
+func explainOldServer(err error) error {
+	if userapi.IsNotFound(err) {
+		return &advice{err, "This server may be too old for sweeps. Ask its operator for an upgrade."}
+	}
+	return err
+}
+
+func countsText(c userapi.SweepCounts) string {
+	var parts []string
+	for _, count := range []struct {
+		n    int
+		word string
+	}{
+		{c.Completed, "completed"}, {c.Failed, "failed"}, {c.Held, "held"}, {c.Aborted, "aborted"}, {c.Running, "running"},
+		{c.Waiting, "waiting"},
+	} {
+		if count.n > 0 {
+			parts = append(parts, fmt.Sprint(count.n, " ", count.word))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+func countRows(n int) string {
+	if n == 1 {
+		return "1 row"
+	}
+	return fmt.Sprintf("%d rows", n)
+}
+
+func (a *App) sweepGetCommand() *cobra.Command {
+	return a.sweepAction("get NAME", "Show a sweep",
+		"Show how far a sweep is, the values of all its rows, and its failures, grouped by their reason.",
+		"  consort sweep get scan\n  consort sweep get ada:scan -o json", 1,
+		func(ctx context.Context, c *userapi.Client, args []string) error {
+			s, err := c.Sweep(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if a.output == jsonFormat {
+				return a.printJSON(s)
+			}
+			return a.printSweep(s)
+		})
+}
+
+func (a *App) printSweep(s *userapi.Sweep) error {
+	used := ""
+	if s.CoreSeconds > 0 {
+		used = roundSeconds(s.CoreSeconds)
+	}
+	err := a.printFacts([][2]string{
+		{"Sweep", s.Name}, {"Code", s.Definition + "@" + s.DefinitionVersion}, {"Owner", s.Owner}, {"Phase", s.Phase},
+		{"Reason", s.Reason}, {"Rows", fmt.Sprint(s.Counts.Rows, ": ", countsText(s.Counts))}, {"Varies", s.Varies},
+		{"Inputs from", strings.Join(s.Sources, ", ")}, {"Time left", timeLeftText(s)}, {"Core time", used},
+		{"Created (UTC)", timeText(s.Created)}, {"Ended (UTC)", timeText(s.Ended)},
+		{"Kept until (UTC)", timeText(s.Destruction)},
+		{"Shared with users", strings.Join(s.Users, ", ")}, {"Shared with groups", strings.Join(s.Groups, ", ")},
+	})
+	if err != nil {
+		return err
+	}
+
+	var values, failures [][]string
+	for _, v := range s.Values {
+		values = append(values, []string{v.Name, valueText(v)})
+	}
+	for _, f := range s.Failures {
+		failures = append(failures, []string{strconv.Itoa(f.Rows), "failure=" + f.ID, sharedText(f), f.Job, f.Reason})
+	}
+	if err := a.printSection("Values of all rows", []string{"NAME", "VALUE"}, values); err != nil {
+		return err
+	}
+	return a.printSection("Failures", []string{"ROWS", "--where", "ALL HAVE", "FIRST JOB", "REASON"}, failures)
+}
+
+func valueText(v userapi.Parameter) string {
+	text := strings.TrimSpace(strings.Join(v.Values, " ") + " " + v.Unit)
+	switch {
+	case v.Secret:
+		return "(secret)"
+	case v.Default:
+		return text + " (default)"
+	}
+	return text
+}
+
+func sharedText(f userapi.SweepFailure) string {
+	var parts []string
+	for _, v := range f.Shared {
+		parts = append(parts, v.Name+"="+strings.Join(v.Values, " "))
+	}
+	return strings.Join(parts, " ")
+}
+
+func roundSeconds(seconds float64) string {
+	d := time.Duration(seconds * float64(time.Second))
+	if d < time.Second {
+		return d.Round(time.Millisecond).String()
+	}
+	return d.Round(time.Second).String()
+}
+
+func timeLeftText(s *userapi.Sweep) string {
+	if s.SecondsLeft < 1 {
+		return ""
+	}
+	return "about " + roundSeconds(s.SecondsLeft)
+}
+
+func (a *App) sweepAbortCommand() *cobra.Command {
+	return a.sweepAction("abort NAME", "Stop a sweep",
+		`Abort all jobs of a sweep that have not ended. Rows without a job get none. Completed rows stay. To go on later,
+submit the sweep again, or retry it.`,
+		"  consort sweep abort scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
+			if err := c.AbortSweep(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string { return countsText(s.Counts) })
+		})
+}
+
+// reportSweep shows a sweep after a change: as JSON, or by a message.
+func (a *App) reportSweep(ctx context.Context, c *userapi.Client, name string, text func(*userapi.Sweep) string) error {
+	s, err := c.Sweep(ctx, name)
+	if err != nil {
+		return err
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(s)
+	}
+	a.notify("Sweep %s: %s.", s.Name, text(s))
+	return nil
+}
+
+func (a *App) sweepRemoveCommand() *cobra.Command {
+	cmd := a.sweepAction("rm NAME", "Delete a sweep and its jobs",
+		`Delete a sweep with all its jobs, their values and their files. Jobs that run are aborted. This cannot be undone.
+Jobs that have used its results keep their copies.`,
+		"  consort sweep rm scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
+			if err := c.DeleteSweep(ctx, args[0]); err != nil {
+				return err
+			}
+			a.notify("Deleted the sweep %s and its jobs.", args[0])
+			return nil
+		})
+	cmd.Aliases = []string{"delete"}
+	return cmd
+}
+
+func (a *App) sweepKeepCommand() *cobra.Command {
+	var days int
+	var cmd *cobra.Command
+	cmd = a.sweepAction("keep NAME", "Keep the files of a sweep longer",
+		`Keep the files of all jobs of a sweep for the given number of days from now, or as long as their code allows if this
+is shorter. The table of a sweep stays when its files expire.`,
+		"  consort sweep keep scan\n  consort sweep keep scan --days 90", 1,
+		func(ctx context.Context, c *userapi.Client, args []string) error {
+			if days < 1 || days > maxKeepDays {
+				return usageError(cmd, "--days must be 1 to %d", maxKeepDays)
+			}
+			if err := c.KeepSweep(ctx, args[0], time.Now().AddDate(0, 0, days)); err != nil {
+				return err
+			}
+			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
+				if s.Destruction.IsZero() {
+					return fmt.Sprintf("its files are kept for %d days, if its code allows that", days)
+				}
+				return "its files are kept until " + timeText(s.Destruction) + " UTC"
+			})
+		})
+	cmd.Flags().Var(flagvalue.Whole(&days, 365), "days", "`number` of days from now")
+	return cmd
+}
+
+func (a *App) sweepShareCommand() *cobra.Command {
+	var f shareFlags
+	cmd := a.sweepAction("share NAME", "Let others read a sweep",
+		`Let users or groups read a sweep, its table and all its jobs, also later ones. They can change nothing. Without flags,
+show who can read it. With --stop, the users or groups lose the right; without others, all do.`,
+		`  consort sweep share scan --user bob --group radio
+  consort sweep share scan --stop --user bob
+  consort sweep share scan --stop`, 1,
+		func(ctx context.Context, c *userapi.Client, args []string) error {
+			return a.shareSweep(ctx, c, args[0], f)
+		})
+	flags := cmd.Flags()
+	flags.StringArrayVar(&f.users, "user", nil, "share with this `user`; repeatable")
+	flags.StringArrayVar(&f.groups, "group", nil, "share with this `group`; repeatable")
+	flags.BoolVar(&f.stop, "stop", false, "stop sharing")
+	return cmd
+}
+
+func (a *App) shareSweep(ctx context.Context, c *userapi.Client, name string, f shareFlags) error {
+	s, err := c.Sweep(ctx, name)
+	if err != nil {
+		return err
+	}
+	switch {
+	case f.stop && f.namesReaders():
+		err = c.ShareSweep(ctx, s.ID, userapi.ChangeSharing{RemoveUsers: f.users, RemoveGroups: f.groups})
+	case f.stop:
+		err = c.ShareSweep(ctx, s.ID, userapi.ChangeSharing{RemoveUsers: s.Users, RemoveGroups: s.Groups})
+	case f.namesReaders():
+		err = c.ShareSweep(ctx, s.ID, userapi.ChangeSharing{AddUsers: f.users, AddGroups: f.groups})
+	}
+	if err != nil {
+		return err
+	}
+	return a.reportSweep(ctx, c, s.ID, func(s *userapi.Sweep) string {
+		readers := s.Users
+		for _, group := range s.Groups {
+			readers = append(readers, "the group "+group)
+		}
+		if len(readers) == 0 {
+			return "it is not shared"
+		}
+		return fmt.Sprintf("%s can read it, as %s:%s", strings.Join(readers, ", "), s.Owner, s.Name)
+	})
+}

@@ -1,0 +1,198 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/config"
+	"consort/shared/userapi"
+)
+
+func addWhereFlag(cmd *cobra.Command, where *[]string) {
+	cmd.Flags().StringArrayVar(where, "where", nil,
+		"only rows with this `condition`: NAME=VALUE, 'NAME<VALUE' or 'NAME>VALUE'; repeatable")
+}
+
+// tableFormats are the formats of a sweep's table, by the endings of files.
+var tableFormats = map[string]string{
+	".csv": "csv", ".ecsv": "ecsv", ".vot": "vot", ".votable": "vot", ".xml": "vot", ".fits": "fits", ".fit": "fits",
+}
+
+func (a *App) sweepTableCommand() *cobra.Command {
+	var (
+		q   userapi.TableQuery
+		to  string
+		cmd *cobra.Command
+	)
+	cmd = a.sweepAction("table NAME", "Get the table of a sweep",
+		`Print the table of a sweep as CSV, or write it to a file. It has one line for each row: its name, what varies, the
+values that the code returned, phase, reason, job, core seconds, and links to the results.
+
+--where selects rows by any of these columns; numbers are compared by their value. Put < and > in quotes. With several
+conditions, all must be true.
+
+--stack joins the tables that the rows made as their result RESULT, with the name of the row as the first column.`,
+		`  consort sweep table scan
+  consort sweep table scan --to scan.fits --where phase=COMPLETED
+  consort sweep table nights --stack catalogue --to all.ecsv`, 1,
+		func(ctx context.Context, c *userapi.Client, args []string) error {
+			if q.Format = tableFormats[strings.ToLower(filepath.Ext(to))]; to == "" || to == "-" {
+				q.Format, to = "csv", ""
+			}
+			switch {
+			case q.Format == "":
+				return usageError(cmd, "--to %s: the name must end with .csv, .ecsv, .vot or .fits", to)
+			case a.output == jsonFormat && (to != "" || q.Stack != ""):
+				return usageError(cmd, "-o json prints the rows, so it cannot be used with --to or --stack")
+			case a.output == jsonFormat:
+				return a.printRowsAsJSON(ctx, c, args[0], q.Where)
+			}
+			return a.getTable(ctx, c, args[0], q, config.ExpandHome(to))
+		})
+	cmd.Flags().StringVar(&to, "to", "", "write to this `file`; its ending chooses the format: .csv, .ecsv, .vot or .fits")
+	cmd.Flags().StringVar(&q.Stack, "stack", "", "join the tables of this `result` of all rows")
+	addWhereFlag(cmd, &q.Where)
+	return cmd
+}
+
+func (a *App) printRowsAsJSON(ctx context.Context, c *userapi.Client, name string, where []string) error {
+	rows := []userapi.SweepRow{}
+	for row, err := range c.SweepRows(ctx, name, where) {
+		if err != nil {
+			return err
+		}
+		rows = append(rows, row)
+	}
+	return a.printJSON(rows)
+}
+
+// getTable writes a table to standard output, or replaces a file when the table is whole.
+func (a *App) getTable(ctx context.Context, c *userapi.Client, name string, q userapi.TableQuery, path string) error {
+	s, err := c.Sweep(ctx, name)
+	if err != nil {
+		return err
+	}
+	if !s.HasEnded() {
+		a.notify("Warning: the sweep has not ended: %s.", countsText(s.Counts))
+	}
+	write := func(to io.Writer) error {
+		notes, err := c.SweepTable(ctx, s.ID, q, to)
+		a.warnAll(notes)
+		return err
+	}
+	if path == "" {
+		out, closeOut := a.rawOutput()
+		return errors.Join(write(out), closeOut())
+	}
+
+	part, err := os.Create(path + ".part")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(part.Name())
+	if err := errors.Join(write(part), part.Close()); err != nil {
+		return err
+	}
+	return os.Rename(part.Name(), path)
+}
+
+func (a *App) sweepResultsCommand() *cobra.Command {
+	var (
+		f     getFlags
+		where []string
+	)
+	const anyNumber = 1000
+	get := a.sweepAction("get NAME [RESULT...]", "Fetch the results of all rows",
+		`Fetch the results of all completed rows of a sweep: all of them, or those that you name. Each row gets a folder with its
+name, such as out/night-17/catalogue.fits. Otherwise this is as "consort job results get": run it again to continue, or to
+add the rows that have completed since.`,
+		`  consort sweep results get nights -d out
+  consort sweep results get nights catalogue -d out --where band=r`, anyNumber,
+		func(ctx context.Context, c *userapi.Client, args []string) error {
+			return a.getSweepResults(ctx, c, args[0], args[1:], where, &f)
+		})
+	get.Flags().StringVarP(&f.dir, "dir", "d", ".", "`folder` to write to; created if it does not exist")
+	get.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and folders that have different content")
+	must(get.MarkFlagDirname("dir"))
+	addWhereFlag(get, &where)
+	return commandGroup("results", "Fetch the results of a sweep", "Fetch the files that the rows of a sweep have made.", get)
+}
+
+func (a *App) getSweepResults(ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags) error {
+	var rows []userapi.SweepRow
+	for row, err := range c.SweepRows(ctx, name, where) {
+		if err != nil {
+			return err
+		}
+		rows = append(rows, row)
+	}
+	if err := os.MkdirAll(f.dir, 0o777); err != nil {
+		return fmt.Errorf("create the folder: %w", err)
+	}
+	root, err := os.OpenRoot(f.dir)
+	if err != nil {
+		return fmt.Errorf("open the folder: %w", err)
+	}
+	defer root.Close()
+
+	folders := newLocalNames(root, func(message string) { a.notify("%s", safeLine(message)) })
+	files, lacking := []fetchedFile{}, []string{}
+	for _, row := range rows {
+		dir, job := filepath.Join(f.dir, folders.add("", row.Name)), &userapi.Job{ID: row.Job, Results: row.Results}
+		wanted, why := rowResults(row, job, results)
+		if why != "" {
+			lacking = append(lacking, row.Name+" ("+why+")")
+		}
+		if len(wanted) == 0 {
+			continue
+		}
+		fetched, err := a.fetchResults(ctx, c, job, wanted, dir, f.replace)
+		if err != nil {
+			return err
+		}
+		files = append(files, fetched...)
+	}
+
+	const shown = 5
+	examples := strings.Join(lacking[:min(len(lacking), shown)], ", ")
+	switch {
+	case len(rows) == 0:
+		return errors.New("no row matches the conditions")
+	case len(lacking) == len(rows):
+		return fmt.Errorf("no row has these results: %s", examples)
+	case len(lacking) > 0:
+		a.notify("Warning: results are missing for %d of %s, such as %s.", len(lacking), countRows(len(rows)), examples)
+	}
+	if a.output == jsonFormat {
+		return a.printJSON(files)
+	}
+	return nil
+}
+
+// rowResults returns the named results of a row, or all. If some are missing, it says why.
+func rowResults(row userapi.SweepRow, job *userapi.Job, names []string) (found []userapi.Result, why string) {
+	switch {
+	case row.Expired:
+		return nil, "its files have expired"
+	case len(row.Results) == 0:
+		return nil, row.Phase
+	case len(names) == 0:
+		return row.Results, ""
+	}
+	for _, name := range slices.Compact(slices.Clone(names)) {
+		if r := findResult(job, name); r != nil {
+			found = append(found, *r)
+		} else {
+			why = "it has no result " + name
+		}
+	}
+	return found, why
+}
