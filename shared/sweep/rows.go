@@ -31,8 +31,6 @@ func ReadRows(file io.Reader) (rows *userapi.RowsTable, notes []string, err erro
 		case len(rows.Rows) == MaxRows:
 			return nil, nil, errTooMany
 		}
-		if slices.ContainsFunc(row.Cells, func(cell string) bool { return cell != "" }) { // spreadsheets save empty rows
-			rows.Rows = append(rows.Rows, userapi.TableLine{Line: row.Line, Cells: slices.Clone(row.Cells)})
-		}
+		rows.Rows = append(rows.Rows, userapi.TableLine{Line: row.Line, Cells: slices.Clone(row.Cells)})
 	}
 }

@@ -1,0 +1,35 @@
+package sweeps
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestLabelsOfFiles(t *testing.T) {
+	for refs, want := range map[string]string{
+		"@data/a.fits @data/b.fits.gz":                              "a b",
+		"@a.fits @a.csv":                                            `a.fits a.csv`,
+		"@/data/night-1/image.fits @/data/night-2/image.fits":       "night-1_image night-2_image",
+		"https://example.org/m31.fits?key=1":                        "m31",
+		"https://example.org/get?id=1 https://example.org/get?id=2": `get-\w{8} get-\w{8}`,
+		"@a*b.fits @a?b.fits":                                       `a_b~\w{8} a_b~\w{8}`,
+	} {
+		var got []string
+		for _, label := range fileLabels(strings.Fields(refs)) {
+			got = append(got, safeLabel(label))
+		}
+		if !regexp.MustCompile("^"+want+"$").MatchString(strings.Join(got, " ")) || len(got) == 2 && got[0] == got[1] {
+			t.Errorf("%s: got %q, want %s", refs, got, want)
+		}
+	}
+}
+
+func TestNamesCanBeFolders(t *testing.T) {
+	for _, text := range []string{"", ".", "..", "../x", "a\x00b", `a\b`, "Ω", strings.Repeat("é", 300)} {
+		name := rowName([]string{safeLabel(text)})
+		if problem := rowNameProblem(name[:min(len(name), maxLabel)]); problem != "" || len(name) > 200 {
+			t.Errorf("%q gets the name %q: %s", text, name, problem)
+		}
+	}
+}
