@@ -120,10 +120,8 @@ func (t *tx) holdSweepFiles(c *command.HoldSweepFiles) *command.Result {
 			added += t.countJobOf(s.Owner, []*command.Input{{Sha256: f.Sha256, Size: t.contentSize(f.Sha256)}}, 1)
 		}
 	}
-	t.addBytes(s.Owner, added, 0)
-	u := t.usage(s.Owner)
-	if _, limit := t.limitsOf(s.Owner); added > 0 && limit > 0 && u.Bytes > limit {
-		return refuse(command.Result_OVER_LIMIT, "%s", u.OverLimitText(u.Bytes, limit))
+	if refusal := t.addLimitedBytes(s.Owner, added); refusal != nil {
+		return refusal
 	}
 
 	if soonest := t.now + uploadLife.Microseconds(); s.Generation == 0 || s.Expired || s.ExpiresUs > 0 {
@@ -131,6 +129,16 @@ func (t *tx) holdSweepFiles(c *command.HoldSweepFiles) *command.Result {
 	}
 	t.saveSweep(s)
 	return &command.Result{Sweep: s.Id}
+}
+
+// addLimitedBytes counts bytes for an owner, and refuses more than its limit.
+func (t *tx) addLimitedBytes(owner string, added int64) *command.Result {
+	t.addBytes(owner, added, 0)
+	u := t.usage(owner)
+	if _, limit := t.limitsOf(owner); added > 0 && limit > 0 && u.Bytes > limit {
+		return refuse(command.Result_OVER_LIMIT, "%s", u.OverLimitText(u.Bytes, limit))
+	}
+	return nil
 }
 
 func (t *tx) contentSize(sha string) int64 {
@@ -154,6 +162,9 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 		return refusal
 	}
 
+	if refusal := t.addLimitedBytes(s.Owner, c.Plan.Size-s.Plan.GetSize()); refusal != nil {
+		return refusal
+	}
 	t.purgeReferences(sweepHolder(s.Id, heldPlan), nil, maxKeys)
 	t.purgeReferences(sweepHolder(s.Id, heldSecret), nil, maxKeys)
 	t.addReference(sweepHolder(s.Id, heldPlan), c.Plan.Sha256, c.Plan.Size)
@@ -326,6 +337,7 @@ func (t *tx) deleteSweep(s *Sweep) {
 	}
 	t.dropSweepNotice(s)
 	t.delete(keySweepName(s.Owner, s.Name))
+	t.addBytes(s.Owner, -s.Plan.GetSize(), 0)
 	s.Deleted, s.Pass = true, &SweepPass{Release: true}
 	s.Revision++
 }

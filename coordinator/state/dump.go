@@ -31,10 +31,14 @@ var dumped = map[byte]proto.Message{
 	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil),
 }
 
+// dumpedOfSweeps is dumped for the kinds of tagSweep.
+var dumpedOfSweeps = map[byte]proto.Message{sweepRecord: (*Sweep)(nil), sweepRow: (*SweepRow)(nil)}
+
 // dumpLine is one line of a dump.
 type dumpLine struct {
 	Type   string          `json:"type"`
 	Job    string          `json:"job,omitempty"`    // if the key begins with a job id
+	Sweep  string          `json:"sweep,omitempty"`  // of a sweep or a row: its id
 	SHA256 string          `json:"sha256,omitempty"` // if the key begins with that of a file
 	Record json.RawMessage `json:"record"`
 }
@@ -77,6 +81,9 @@ func dumpRecords(ctx context.Context, txn *badger.Txn, w io.Writer) error {
 	for it.Rewind(); it.Valid() && ctx.Err() == nil; it.Next() {
 		k := it.Item().KeyCopy(nil)
 		kind := dumped[k[0]]
+		if k[0] == tagSweep {
+			kind = dumpedOfSweeps[k[1]]
+		}
 		if kind == nil {
 			continue
 		}
@@ -92,6 +99,8 @@ func dumpRecords(ctx context.Context, txn *badger.Txn, w io.Writer) error {
 		switch rest := k[1:]; {
 		case len(rest) >= ids.JobLen && ids.ValidJob(string(rest[:ids.JobLen])):
 			line.Job = string(rest[:ids.JobLen])
+		case k[0] == tagSweep:
+			line.Sweep = string(rest[1 : 1+ids.JobLen])
 		case k[0] == tagContent || k[0] == tagOccurrence:
 			line.SHA256 = hex.EncodeToString(rest[:32])
 		}

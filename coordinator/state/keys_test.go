@@ -97,6 +97,12 @@ func TestKeys(t *testing.T) {
 		{"found by parameter", prefixSearch(searchParameter, "fold", "n", "2"), "4670666f6c6400016e0001320001"},
 		{"computed", prefixComputed([]byte{1, 2}), "4b0102"},
 		{"retraction", keyRetraction("e"), "78" + entity},
+		{"sweep", keySweep(id), "2a72" + idHex},
+		{"name of a sweep", keySweepName("al", "a"), "2a6e616c0001610001"},
+		{"shared sweeps", prefixSharedSweeps(Reader{Name: "al"}), "2a7375616c0001"},
+		{"row", prefixRows(id).u32(258), "2a77" + idHex + "00000102"},
+		{"change of a row", keyRowChange(id, &SweepRow{Version: 1, Index: 258}), "2a63" + idHex + one + "00000102"},
+		{"reference of a sweep", keyReferenceOf(sweepHolder(id, heldInput), sum), "4873" + idHex + "69" + sum},
 		{"zero byte", newKey('x').text("a\x00b"), "786100ff620001"},
 	}
 	for _, test := range tests {

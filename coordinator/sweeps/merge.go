@@ -56,6 +56,9 @@ func (m *merger) merge(mayReplace bool) error {
 			"Use --replace to run such rows again, and what depends on them; or choose another name",
 			ErrDiffers, m.old.Record.Name, count(m.change.Replaced, "row"), strings.Join(m.differences, "; "))
 	}
+	if m.old != nil && m.change.Kept > 0 && !maps.EqualFunc(m.old.plan.Settings, next.Settings, slices.Equal) {
+		m.note("the settings have changed; that counts only for rows that get a new job")
+	}
 	if m.expired > 0 {
 		m.note("the files of %s have expired; to compute one again, delete its job and submit again",
 			count(m.expired, "completed row"))

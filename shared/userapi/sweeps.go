@@ -99,7 +99,7 @@ type Sweep struct {
 	Owner             string      `json:"owner,omitempty"`
 	Definition        string      `json:"definition"`
 	DefinitionVersion string      `json:"definitionVersion"`
-	Varies            string      `json:"varies"`  // such as "image × e_min"
+	Varies            string      `json:"varies"`  // such as "image, e_min"
 	Phase             string      `json:"phase"`   // QUEUED, EXECUTING; at the end HELD, ERROR, ABORTED or COMPLETED
 	Version           uint64      `json:"version"` // increases with each change, also of a row
 	Reason            string      `json:"reason,omitempty"`
