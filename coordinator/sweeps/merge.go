@@ -242,7 +242,7 @@ func (m *merger) differIn(name string, r *planRow, had, now []item) {
 	}
 	before, after := describe(had), describe(now)
 	if before == after {
-		m.differ("%s comes from another sweep or result", place)
+		m.differ("%s has another source", place)
 		return
 	}
 	m.differ("%s was %s and is %s now", place, before, after)

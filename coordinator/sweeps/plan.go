@@ -2,6 +2,7 @@ package sweeps
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -53,6 +54,7 @@ type planRow struct {
 // item is one value: a text, an uploaded file, or the result of a row of another sweep. The zero item is no value.
 type item struct {
 	Text string `json:"text,omitempty"` // in its standard spelling; the name of a file; the name of the other row
+	URL  string `json:"url,omitempty"`  // of an input. It can have a key, which Text has not
 
 	SHA256      string `json:"sha256,omitempty"`
 	Size        int64  `json:"size,omitempty"`
@@ -133,7 +135,7 @@ func (p *plan) request(r *planRow) (jobs.Request, error) {
 			case it.SHA256 != "":
 				request.Uploads = append(request.Uploads, p.upload(name, it))
 			case it.Sweep == "":
-				request.Parameters[name] = append(request.Parameters[name], it.Text)
+				request.Parameters[name] = append(request.Parameters[name], cmp.Or(it.URL, it.Text))
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
 )
@@ -134,8 +135,10 @@ func (r *reader) items(place, name string, texts []string) (items []item) {
 
 func (r *reader) input(place, text string) item {
 	key, isFile := strings.CutPrefix(text, "@")
-	if !isFile {
-		return item{Text: definition.ParseReference(text).Ref}
+	if ref := definition.ParseReference(text); ref.Kind == definition.FromURL {
+		return item{Text: prov.PublicURL(ref.Ref), URL: ref.Ref}
+	} else if !isFile {
+		return item{Text: ref.Ref}
 	}
 	if it, isRead := r.read[key]; isRead {
 		return it

@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,11 +48,12 @@ func (s *Sheet) View() userapi.Sweep {
 func (s *Sheet) Settings() map[string][]string { return maps.Clone(s.plan.Settings) }
 
 // Fixed returns the values of all rows as a submit gives them, without secrets. The files are those of these values.
+// URLs keep their keys, so this is only for the owner.
 func (s *Sheet) Fixed() (values map[string][]string, files map[string]userapi.SweepFile) {
 	values, files = map[string][]string{}, map[string]userapi.SweepFile{}
 	for name, items := range s.plan.Fixed {
 		for i, it := range items {
-			text := it.Text
+			text := cmp.Or(it.URL, it.Text)
 			if it.SHA256 != "" {
 				key := fmt.Sprintf("%s/%d/%s", name, i, it.Text)
 				text, files[key] = "@"+key, s.plan.fileView(it)

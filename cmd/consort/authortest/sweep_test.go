@@ -302,6 +302,16 @@ func TestAbortShareKeepAndDeleteSweep(t *testing.T) {
 	w.alice.want(0, "5 rows", submit)
 }
 
+func TestSweepHidesKeysOfURLs(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const url = "https://example.org/m31.fits?token=hush"
+	w.alice.ok("sweep submit trial --name scan -f extra=" + url + " --each data=" + url)
+	if shown := w.alice.ok("sweep get scan -o json") + w.alice.ok("sweep table scan -o json"); strings.Contains(shown, "hush") {
+		t.Errorf("the sweep shows the key of a URL:\n%s", shown)
+	}
+}
+
 func TestKeyOfSweep(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
