@@ -2,6 +2,7 @@ package attempts
 
 import (
 	"context"
+	"errors"
 
 	"consort/coordinator/command"
 	"consort/shared/failpoint"
@@ -18,9 +19,13 @@ func (s *Service) Commit(ctx context.Context, a Attempt, r siteapi.CommitRequest
 		return siteapi.Answer{}, err
 	}
 	failpoint.Here("coordinator-before-commit")
-	answer, err := s.propose(ctx, a, &command.Commit{
+	commit := &command.Commit{
 		Job: a.Job, Epoch: a.Epoch, Site: a.Site, Manifest: manifest, Facts: facts(r.Facts), Fragment: fragment(r.Fragment),
-	})
+	}
+	answer, err := s.propose(ctx, a, commit)
+	if errors.Is(err, command.ErrTooLarge) && dropValues(manifest) {
+		answer, err = s.propose(ctx, a, commit)
+	}
 	failpoint.Here("coordinator-after-commit")
 	if err == nil {
 		s.discardLeftovers(ctx, a)

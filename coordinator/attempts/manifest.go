@@ -60,7 +60,11 @@ func (s *Service) readManifest(
 		)
 	}
 	outputs, err := results.outputs(complete)
-	return &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil), Outputs: outputs}, err
+	m := &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil), Outputs: outputs}
+	if err == nil && complete {
+		err = s.addValues(m, entry.Definition)
+	}
+	return m, err
 }
 
 func siteFiles(files []*command.File) []siteapi.ManifestFile {

@@ -2187,11 +2187,12 @@ type PublishDefinition struct {
 	// Default values of parameters that are not secret; at most 1,000. They are copied from the definition, so that
 	// applying a command does not need its files.
 	Defaults      []*Parameter `protobuf:"bytes,7,rep,name=defaults,proto3" json:"defaults,omitempty"`
-	Draft         bool         `protobuf:"varint,8,opt,name=draft,proto3" json:"draft,omitempty"`                                    // store it as the next draft; its version gets the number of the draft
-	Claim         bool         `protobuf:"varint,9,opt,name=claim,proto3" json:"claim,omitempty"`                                    // the name must be new, and the principal becomes its author
-	NeedsFolders  bool         `protobuf:"varint,10,opt,name=needs_folders,json=needsFolders,proto3" json:"needs_folders,omitempty"` // older nodes cannot read the definition; from level 4
-	ExactNumbers  bool         `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"` // its defaults, limits and options keep their digits; from level 5
-	ByOperator    bool         `protobuf:"varint,140,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`      // from level 5
+	Draft         bool         `protobuf:"varint,8,opt,name=draft,proto3" json:"draft,omitempty"`                                        // store it as the next draft; its version gets the number of the draft
+	Claim         bool         `protobuf:"varint,9,opt,name=claim,proto3" json:"claim,omitempty"`                                        // the name must be new, and the principal becomes its author
+	NeedsFolders  bool         `protobuf:"varint,10,opt,name=needs_folders,json=needsFolders,proto3" json:"needs_folders,omitempty"`     // older nodes cannot read the definition; from level 4
+	ExactNumbers  bool         `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"`     // its defaults, limits and options keep their digits; from level 5
+	ByOperator    bool         `protobuf:"varint,140,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`          // from level 5
+	ReturnsValues bool         `protobuf:"varint,160,opt,name=returns_values,json=returnsValues,proto3" json:"returns_values,omitempty"` // older nodes cannot read the definition; from level 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2306,6 +2307,13 @@ func (x *PublishDefinition) GetExactNumbers() bool {
 func (x *PublishDefinition) GetByOperator() bool {
 	if x != nil {
 		return x.ByOperator
+	}
+	return false
+}
+
+func (x *PublishDefinition) GetReturnsValues() bool {
+	if x != nil {
+		return x.ReturnsValues
 	}
 	return false
 }
@@ -5168,8 +5176,10 @@ func (x *FailAttempt) GetMayResume() bool {
 type Manifest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         int32                  `protobuf:"varint,1,opt,name=parts,proto3" json:"parts,omitempty"`
-	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`       // SHA-256 over the SHA-256 of each part, in order
-	Outputs       []*Output              `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"` // the main one first
+	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`                                 // SHA-256 over the SHA-256 of each part, in order
+	Outputs       []*Output              `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`                           // the main one first
+	Values        []*Value               `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; only in Commit, from level 6
+	ValueNotes    []string               `protobuf:"bytes,161,rep,name=value_notes,json=valueNotes,proto3" json:"value_notes,omitempty"` // likewise: which values are left out, and why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5221,6 +5231,20 @@ func (x *Manifest) GetHash() []byte {
 func (x *Manifest) GetOutputs() []*Output {
 	if x != nil {
 		return x.Outputs
+	}
+	return nil
+}
+
+func (x *Manifest) GetValues() []*Value {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *Manifest) GetValueNotes() []string {
+	if x != nil {
+		return x.ValueNotes
 	}
 	return nil
 }
@@ -8158,7 +8182,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"BundleFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\x92\x03\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xba\x03\n" +
 	"\x11PublishDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x16\n" +
@@ -8173,7 +8197,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	" \x01(\bR\fneedsFolders\x12#\n" +
 	"\rexact_numbers\x18\x14 \x01(\bR\fexactNumbers\x12 \n" +
 	"\vby_operator\x18\x8c\x01 \x01(\bR\n" +
-	"byOperator\"\xfa\x01\n" +
+	"byOperator\x12&\n" +
+	"\x0ereturns_values\x18\xa0\x01 \x01(\bR\rreturnsValues\"\xfa\x01\n" +
 	"\x13SetDefinitionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12F\n" +
@@ -8448,11 +8473,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"incomplete\x12\x1d\n" +
 	"\n" +
 	"may_resume\x18\n" +
-	" \x01(\bR\tmayResume\"j\n" +
+	" \x01(\bR\tmayResume\"\xc0\x01\n" +
 	"\bManifest\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x124\n" +
-	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\"\xf3\x01\n" +
+	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x122\n" +
+	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
+	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
+	"valueNotes\"\xf3\x01\n" +
 	"\fCloseAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -8910,27 +8938,28 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	44,  // 94: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
 	54,  // 95: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
 	51,  // 96: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	47,  // 97: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	44,  // 98: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	54,  // 99: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	63,  // 100: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	63,  // 101: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 102: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	78,  // 103: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 104: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 105: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	49,  // 106: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	49,  // 107: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	24,  // 108: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	80,  // 109: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	93,  // 110: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	31,  // 111: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	94,  // 112: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	113, // [113:113] is the sub-list for method output_type
-	113, // [113:113] is the sub-list for method input_type
-	113, // [113:113] is the sub-list for extension type_name
-	113, // [113:113] is the sub-list for extension extendee
-	0,   // [0:113] is the sub-list for field type_name
+	85,  // 97: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	47,  // 98: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	44,  // 99: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	54,  // 100: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	63,  // 101: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	63,  // 102: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,   // 103: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	78,  // 104: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,   // 105: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	4,   // 106: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	49,  // 107: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	49,  // 108: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	24,  // 109: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	80,  // 110: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	93,  // 111: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	31,  // 112: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	94,  // 113: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	114, // [114:114] is the sub-list for method output_type
+	114, // [114:114] is the sub-list for method input_type
+	114, // [114:114] is the sub-list for extension type_name
+	114, // [114:114] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }

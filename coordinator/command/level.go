@@ -29,7 +29,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.usesSweeps():
+	case c.usesSweeps(), c.usesValues():
 		return LevelSweeps
 	case c.GetPublishDefinition().GetExactNumbers(), c.usesSeveralProviders(), c.usesDefinitionRights():
 		return LevelRights

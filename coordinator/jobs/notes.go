@@ -19,6 +19,7 @@ func (j *Job) Notes() []string {
 	if j.Attempt != nil {
 		notes = j.Attempt.GetFacts().GetNotes()
 	}
+	notes = slices.Concat(notes, j.Results.GetValueNotes())
 	if len(j.Hidden.Inputs) == 0 && j.Hidden.ReusedFrom == "" || !slices.ContainsFunc(notes, isAboutInput) {
 		return notes
 	}

@@ -53,7 +53,9 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 
 // publishResults makes the staged outputs of an attempt the job's results.
 func (t *tx) publishResults(j *Job, a *Attempt, m *command.Manifest, incomplete bool) {
-	t.put(keyResults(j.Id), &Results{Epoch: a.Epoch, Parts: m.GetParts(), Outputs: m.GetOutputs()})
+	t.put(keyResults(j.Id), &Results{
+		Epoch: a.Epoch, Parts: m.GetParts(), Outputs: m.GetOutputs(), Values: m.GetValues(), ValueNotes: m.GetValueNotes(),
+	})
 	j.ResultsEpoch, j.Incomplete, j.ResultWords = a.Epoch, incomplete, resultWords(m.GetOutputs())
 	j.ResultBytes = outputBytes(m.GetOutputs())
 }

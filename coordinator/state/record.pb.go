@@ -1329,8 +1329,9 @@ type Results struct {
 	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Parts         int32                  `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
 	Outputs       []*command.Output      `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
-	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`     // only of reused results: the notes of the attempt that made them
-	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"` // that the code has returned; from level 6
+	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`                               // only of reused results: the notes of the attempt that made them
+	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; from level 6
+	ValueNotes    []string               `protobuf:"bytes,161,rep,name=value_notes,json=valueNotes,proto3" json:"value_notes,omitempty"` // which values are left out, and why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1396,6 +1397,13 @@ func (x *Results) GetNotes() []string {
 func (x *Results) GetValues() []*command.Value {
 	if x != nil {
 		return x.Values
+	}
+	return nil
+}
+
+func (x *Results) GetValueNotes() []string {
+	if x != nil {
+		return x.ValueNotes
 	}
 	return nil
 }
@@ -4033,13 +4041,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSecondsJ\x04\b\n" +
 	"\x10\v\">\n" +
 	"\fManifestPart\x12.\n" +
-	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xb5\x01\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd7\x01\n" +
 	"\aResults\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\x05R\x05parts\x124\n" +
 	"\aoutputs\x18\x03 \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x12\x14\n" +
 	"\x05notes\x18\x04 \x03(\tR\x05notes\x122\n" +
-	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\"\x99\x04\n" +
+	"\x06values\x18\xa0\x01 \x03(\v2\x19.consort.command.v1.ValueR\x06values\x12 \n" +
+	"\vvalue_notes\x18\xa1\x01 \x03(\tR\n" +
+	"valueNotes\"\x99\x04\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +

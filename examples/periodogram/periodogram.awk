@@ -9,6 +9,7 @@ END {
 	search()
 	refine()
 	write_summary()
+	write_peak()
 	write_cleaned()
 	write_votable()
 	write_plot()
@@ -110,6 +111,17 @@ function write_summary(    f) {
 	printf "%s", notes > f
 	close(f)
 	printf "best period %.5g %s\n", best_period, unit
+}
+
+# write_peak writes the values of the job. They are in ECSV, because the user chooses the unit of the period.
+function write_peak(    f) {
+	f = "peak.ecsv"
+	print "# %ECSV 1.0\n# ---\n# datatype:" > f
+	print "# - {name: period, unit: " unit ", datatype: float64}" > f
+	print "# - {name: power, datatype: float64}" > f
+	print "# - {name: false_alarm, datatype: float64}" > f
+	printf "period power false_alarm\n%.9g %.6g %.3g\n", best_period, best_power, false_alarm() > f
+	close(f)
 }
 
 function write_cleaned(    f, i) {

@@ -1,6 +1,6 @@
 #!/bin/sh
 # usage: periodogram.sh SERIES MIN_PERIOD MAX_PERIOD OVERSAMPLING UNIT
-# Writes summary.txt, periodogram.svg, periodogram.vot and cleaned.csv. Exit code 2: the input is at fault.
+# Writes summary.txt, peak.ecsv, periodogram.svg, periodogram.vot and cleaned.csv. Exit code 2: the input is at fault.
 set -eu
 LC_ALL=C # bytes, so that a header in an odd encoding is caught
 export LC_ALL

@@ -68,6 +68,8 @@ type Definition struct {
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
 	// NewSpellings is set if programs before LevelValues cannot read the file, such as for "4G".
 	NewSpellings bool `toml:"-" json:"-"`
+	// HasValuesKey is set if an output has the key "values" or "value", which programs before LevelReturns refuse.
+	HasValuesKey bool `toml:"-" json:"-"`
 	// FirstSpelling is set by WithFirstSpelling.
 	FirstSpelling bool `toml:"-" json:"-"`
 	// Ignored are unknown tables that the first release accepted. A definition with them loads; authors must remove them.
@@ -241,6 +243,9 @@ type Output struct {
 	TypeByEnding bool         `toml:"-" json:"type_by_ending,omitempty"` // ContentType is the default; see TypeOf
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	DerivedFrom  []string     `toml:"derived_from" json:"derived_from,omitzero"` // nil: every Main input
+
+	Values    bool            `toml:"values" json:"values,omitempty"` // the file has values that the code returns
+	Described []ReturnedValue `toml:"value" json:"value,omitempty"`
 }
 
 // IsCollection reports whether the output can have several files.

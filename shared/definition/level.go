@@ -15,13 +15,18 @@ const (
 	// LevelValues adds "split", more spellings of values, sizes and durations, and numbers that keep their digits. The
 	// values of a job can need it too; see ValuesLevel.
 	LevelValues = 3
+	// LevelReturns adds "values" and "value" in outputs.
+	LevelReturns = 4
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelValues
+	KnownLevel = LevelReturns
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.HasValuesKey {
+		return LevelReturns
+	}
 	if d.NewSpellings || slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Split }) {
 		return LevelValues
 	}

@@ -222,6 +222,7 @@ func (l *lint) checkOutputs(d *Definition) {
 		l.add("output", "exactly one output must have main = true, not %d", mainOutputs)
 	}
 	l.checkLength("output", len(d.Outputs))
+	l.checkReturned(d)
 }
 
 func (l *lint) checkOutputName(path, name string) {

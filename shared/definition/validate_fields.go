@@ -48,9 +48,7 @@ func (l *lint) checkParameter(path string, p *Parameter, format int) {
 	l.checkLine(path+".utype", p.UType)
 	l.checkLongText(path+".description", p.Description)
 	l.checkEnum(path+".group", p.Group, Groups)
-	if p.UCD != "" && !ucdPattern.MatchString(p.UCD) {
-		l.add(path+".ucd", `must be a UCD, such as "time.period"`)
-	}
+	l.checkUCD(path+".ucd", p.UCD)
 	if !slices.Contains(Types, p.Type) {
 		l.checkEnum(path+".type", string(p.Type), texts(Types))
 		return // values of an unknown type cannot be checked

@@ -155,7 +155,7 @@ func (r *Report) addLostKeys(b *definition.Bundle) error {
 		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from")
 	}
 	for i, o := range d.Outputs {
-		add("output "+o.Name, fmt.Sprintf("output[%d].", i), "title", "usage", "derived_from")
+		add("output "+o.Name, fmt.Sprintf("output[%d].", i), "title", "usage", "derived_from", "values", "value")
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ type Job struct {
 	Parameters        []Parameter `json:"parameters"`
 	Inputs            []Input     `json:"inputs"`
 	Results           []Result    `json:"results"`
+	Values            []Value     `json:"values,omitempty"`     // that the code has returned
 	Incomplete        bool        `json:"incomplete,omitempty"` // the job failed or was stopped; some results are missing
 	Notes             []string    `json:"notes,omitempty"`      // what the site left out, renamed, cut or ended
 	Attempts          []Attempt   `json:"attempts"`

@@ -75,7 +75,7 @@ func (a *App) definitionShowCommand() *cobra.Command {
 		`Show the parameters, inputs and outputs of a code, and its versions. With --source, print its definition.toml.
 With --files, write all its files into a folder.`,
 		`  consort definition show periodogram
-  consort definition show periodogram@1.2.0 --source > definition.toml
+  consort definition show periodogram@1.3.0 --source > definition.toml
   consort definition show periodogram --files periodogram`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()
@@ -159,6 +159,9 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		if o.Main {
 			name += " (main)"
 		}
+		if o.Values {
+			name += " (values)"
+		}
 		outputs = append(outputs, []string{name, o.Multiplicity.String(), o.ContentType, o.Description})
 	}
 
@@ -167,6 +170,7 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 		a.printSection("Parameters (-p NAME=VALUE)", parameterHeading, parameters),
 		a.printSection("Inputs (-f NAME=@FILE)", []string{"NAME", "HOW MANY", "FROM", "TYPE", "DESCRIPTION"}, inputs),
 		a.printSection("Outputs", []string{"NAME", "HOW MANY", "TYPE", "DESCRIPTION"}, outputs),
+		a.printDescribedValues(content),
 		a.printVersions(d),
 	)
 }

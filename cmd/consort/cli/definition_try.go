@@ -84,7 +84,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if failure, ok := errors.AsType[*attempt.Failure](err); ok {
 		err = &statusError{exitJobError, fmt.Sprintf("the job failed (class %s): %v", failure.Class, failure), err}
 	}
-	return errors.Join(err, a.printTried(tried))
+	return errors.Join(err, a.printTried(tried, triedValues(job.Bundle.Definition, tried)))
 }
 
 // tryPolicy reads a policy. Without a file, the code finds the programs that the user finds.
@@ -118,9 +118,12 @@ func newTryFolder(dir string) (_ string, err error) {
 	return filepath.Abs(dir)
 }
 
-func (a *App) printTried(t *attempt.Tried) error {
+func (a *App) printTried(t *attempt.Tried, values []userapi.Value) error {
 	if a.output == jsonFormat {
-		return a.printJSON(t)
+		return a.printJSON(struct {
+			*attempt.Tried
+			Values []userapi.Value `json:"values,omitempty"`
+		}{t, values})
 	}
 	facts := [][2]string{{"command", shellword.Join(t.Command)}, {"working folder", t.WorkDir}}
 	for _, s := range t.Software {
@@ -133,7 +136,7 @@ func (a *App) printTried(t *attempt.Tried) error {
 	for _, path := range t.NotKept {
 		facts = append(facts, [2]string{"not kept", path})
 	}
-	return a.printFacts(facts)
+	return errors.Join(a.printFacts(facts), a.printValues(values))
 }
 
 // outputFacts returns one line for each file of an output, and one for each folder with all its content.

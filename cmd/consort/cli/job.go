@@ -161,6 +161,7 @@ func (a *App) printJob(j *userapi.Job) error {
 		results = "Results (incomplete: the files that were there when the job ended)"
 	}
 	return errors.Join(
+		a.printValues(j.Values),
 		a.printSection("Resources", []string{"RESOURCE", "ASKED", "USED"}, resourceRows(j)),
 		a.printSection("Parameters", []string{"NAME", "ORIGIN", "UNIT", "VALUE"}, parameterRows(j.Parameters)),
 		a.printSection("Inputs", []string{"NAME", "SOURCE", "SIZE", "SHA-256", "FROM"}, inputRows(j.Inputs)),

@@ -33,6 +33,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.Started, view.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
 	view.ReusedFrom, view.Incomplete, view.Notes = j.ReusedFrom, j.Incomplete, j.Notes()
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
+	view.Values = j.Returned()
 	addInputURLs(&view)
 	if j.Failure != nil {
 		view.Error = &userapi.Error{Class: j.Failure.Class, Message: j.Failure.Message}
