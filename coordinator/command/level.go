@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"consort/shared/ids"
 )
 
 // Feature levels. The state holds the level of the cluster. What a level adds is used only from then on, so that nodes
@@ -48,6 +50,9 @@ func (c *Command) usesSweeps() bool {
 	switch c.Body.(type) {
 	case *Command_HoldSweepFiles, *Command_SaveSweep, *Command_ChangeSweep, *Command_PassSweep, *Command_ResetRows,
 		*Command_StartRows:
+		return true
+	}
+	if slices.ContainsFunc(c.GetMarkNotified().GetNotices(), func(n *Notice) bool { return ids.ValidSweep(n.GetJob()) }) {
 		return true
 	}
 	create := c.GetCreateJob()

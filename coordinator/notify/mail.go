@@ -103,7 +103,7 @@ func (m *mails) send(ctx context.Context, owner string) error {
 		return err
 	}
 
-	if d.total > 0 && m.canReceive(owner, state.NotifyMail) {
+	if d.total+len(d.sweeps) > 0 && m.canReceive(owner, state.NotifyMail) {
 		err := m.sendMail(ctx, m.cfg.Accounts.User(owner).Email, d)
 		if err := explainRefusal(err); errors.Is(err, errUnknownAddress) {
 			m.cfg.Logger.Warn("the mail address of a user does not exist", "owner", owner, "error", err)

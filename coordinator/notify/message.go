@@ -46,6 +46,7 @@ type digest struct {
 	total   int                        // jobs that exist
 	counts  map[uws.Phase]int          // of all jobs
 	jobs    map[uws.Phase][]*state.Job // the first maxListed of each phase
+	sweeps  []*state.Sweep
 }
 
 // readDigest reads the notices of an owner with their jobs.
@@ -56,9 +57,12 @@ func readDigest(v *state.View, owner string) (*digest, error) {
 		return nil, err
 	}
 	for _, n := range d.notices {
-		j, err := readJob(v, n.Job)
+		j, s, err := readSubject(v, n)
 		if err != nil {
 			return nil, err
+		}
+		if s != nil {
+			d.sweeps = append(d.sweeps, s)
 		}
 		if j != nil {
 			d.add(j)
@@ -96,6 +100,13 @@ func (d *digest) id() string {
 
 // text returns subject and body of the mail. pages is the address of the web pages.
 func (d *digest) text(pages string) (subject, body string) {
+	if len(d.sweeps) > 0 {
+		return d.textWithSweeps(pages)
+	}
+	return d.jobsText(pages)
+}
+
+func (d *digest) jobsText(pages string) (subject, body string) {
 	jobs := d.listed()
 	if d.total == 1 {
 		return jobText(jobs[0], pages)

@@ -3,7 +3,7 @@
 //
 // The notices wait in the replicated state. The leader sends them and then removes them. If it ends between the two
 // steps, the next leader sends a notice again, with the same Message-ID or webhook-id. In all other cases a job has one
-// notice.
+// notice. A sweep has one notice for all its jobs, each time it ends.
 package notify
 
 import (
@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/ids"
 	"consort/shared/retry"
 )
 
@@ -169,6 +170,16 @@ func (s *Service) removeOld(ctx context.Context, notify, owner string, before ti
 			return err
 		}
 	}
+}
+
+// readSubject reads the job or the sweep of a notice. Both are nil if it was deleted.
+func readSubject(v *state.View, n *command.Notice) (j *state.Job, s *state.Sweep, err error) {
+	if ids.ValidSweep(n.Job) {
+		s, err = readSweep(v, n.Job)
+	} else {
+		j, err = readJob(v, n.Job)
+	}
+	return j, s, err
 }
 
 // readJob reads a job, nil if it was deleted.

@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/config"
+	"consort/shared/userapi"
 )
 
 const (
@@ -40,12 +41,12 @@ type Webhooks struct {
 
 // Event is the body of a webhook, in the form that Standard Webhooks recommends.
 type Event struct {
-	Type      string    `json:"type"`      // job.completed, job.error, job.aborted, job.held, job.archived
+	Type      string    `json:"type"`      // job.completed, job.error, job.aborted, job.held, job.archived; sweep.… likewise
 	Timestamp time.Time `json:"timestamp"` // when the job was done
 	Data      EventJob  `json:"data"`
 }
 
-// EventJob is the job of an Event.
+// EventJob is the job or the sweep of an Event.
 type EventJob struct {
 	ID         string    `json:"id"`
 	URL        string    `json:"url"` // of its page
@@ -56,6 +57,10 @@ type EventJob struct {
 	Created    time.Time `json:"created"`
 	Started    time.Time `json:"started,omitzero"`
 	Ended      time.Time `json:"ended,omitzero"`
+
+	// Only a sweep has these.
+	Name   string               `json:"name,omitempty"`
+	Counts *userapi.SweepCounts `json:"counts,omitempty"`
 }
 
 // SetWebhook sets where p gets notices, and returns the secret that signs them. It cannot be read later. Without an
@@ -122,7 +127,7 @@ func (w *webhooks) giveUp(ctx context.Context, owner string, before time.Time) e
 }
 
 func (w *webhooks) send(ctx context.Context, owner string) error {
-	notices, jobs, err := w.read(owner)
+	notices, events, err := w.read(owner)
 	if err != nil {
 		return err
 	}
@@ -132,8 +137,8 @@ func (w *webhooks) send(ctx context.Context, owner string) error {
 
 	begin := time.Now()
 	for i, n := range notices {
-		if jobs[i] != nil {
-			if err := w.post(ctx, w.cfg.Accounts.User(owner), n, jobs[i]); err != nil {
+		if events[i] != nil {
+			if err := w.post(ctx, w.cfg.Accounts.User(owner), n, events[i]); err != nil {
 				return err
 			}
 		}
@@ -147,27 +152,32 @@ func (w *webhooks) send(ctx context.Context, owner string) error {
 	return nil
 }
 
-// read reads the next notices of an owner with their jobs. Deleted jobs are nil.
-func (w *webhooks) read(owner string) (notices []*command.Notice, jobs []*state.Job, err error) {
+// read reads the next notices of an owner with their events. Deleted jobs and sweeps have nil.
+func (w *webhooks) read(owner string) (notices []*command.Notice, events []*Event, err error) {
 	err = w.cfg.State.View(func(v *state.View) (err error) {
 		if notices, err = v.Notices(state.NotifyWebhook, owner, webhooksRead); err != nil {
 			return err
 		}
 		for _, n := range notices {
-			j, err := readJob(v, n.Job)
-			if err != nil {
+			switch j, s, err := readSubject(v, n); {
+			case err != nil:
 				return err
+			case j != nil:
+				events = append(events, event(n, j, w.cfg.PagesURL()))
+			case s != nil:
+				events = append(events, sweepEvent(n, s, w.cfg.PagesURL()))
+			default:
+				events = append(events, nil)
 			}
-			jobs = append(jobs, j)
 		}
 		return nil
 	})
-	return notices, jobs, err
+	return notices, events, err
 }
 
 // post sends one webhook. Only an answer of 200 to 299 is a success; its body is not read.
-func (w *webhooks) post(ctx context.Context, user *state.User, n *command.Notice, j *state.Job) error {
-	body, err := json.Marshal(event(n, j, w.cfg.PagesURL()))
+func (w *webhooks) post(ctx context.Context, user *state.User, n *command.Notice, e *Event) error {
+	body, err := json.Marshal(e)
 	if err != nil {
 		return err
 	}
@@ -175,7 +185,7 @@ func (w *webhooks) post(ctx context.Context, user *state.User, n *command.Notice
 	if err != nil {
 		return err
 	}
-	id := j.Id + "-" + strconv.FormatInt(n.SinceUs, 36)
+	id := n.Job + "-" + strconv.FormatInt(n.SinceUs, 36)
 	now := strconv.FormatInt(time.Now().Unix(), 10)
 	request.Header = http.Header{
 		"Content-Type":      {"application/json"},
@@ -212,8 +222,8 @@ func sign(key []byte, id, timestamp string, body []byte) string {
 	return "v1," + base64.StdEncoding.EncodeToString(hash.Sum(nil))
 }
 
-func event(n *command.Notice, j *state.Job, pages string) Event {
-	return Event{
+func event(n *command.Notice, j *state.Job, pages string) *Event {
+	return &Event{
 		Type: "job." + strings.ToLower(j.Phase), Timestamp: timeOf(n.SinceUs),
 		Data: EventJob{
 			ID: j.Id, URL: jobURL(pages, j), Phase: j.Phase, Definition: j.Definition, Version: j.DefinitionVersion,

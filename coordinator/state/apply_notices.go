@@ -72,7 +72,7 @@ func (t *tx) markNotified(c *command.MarkNotified) *command.Result {
 		return refuse(command.Result_INVALID, "a command can name %d notices of one owner", MaxNotices)
 	}
 	for _, n := range c.Notices {
-		if !ids.ValidJob(n.Job) {
+		if !ids.ValidJob(n.Job) && !ids.ValidSweep(n.Job) {
 			return refuse(command.Result_INVALID, "%.64q is not a job id", n.Job)
 		}
 		if k := keyNotice(c.Notify, c.Owner, n.SinceUs, n.Job); t.has(k) {
