@@ -21,6 +21,7 @@ import (
 
 	"consort/examples"
 	"consort/shared/definition"
+	"consort/shared/returned"
 )
 
 // site stages and runs one job as an agent does, in a private directory.
@@ -183,6 +184,11 @@ func TestPeriodogramFindsTheSunspotCycle(t *testing.T) {
 	}
 	if s.took > 10*time.Second {
 		t.Errorf("took %s", s.took)
+	}
+	var peak returned.Set
+	if err := peak.Read(s.Definition, "peak", strings.NewReader(out["peak"])); err != nil || len(peak.Notes) > 0 ||
+		len(peak.Values) != 3 || peak.Values[0].Unit != "yr" || !strings.HasPrefix(peak.Values[0].Text, m[1][:4]) {
+		t.Errorf("got the values %+v, %v, want a period of %s yr, its power and its false alarm probability", peak, err, m[1])
 	}
 	wellFormed(t, "plot", out["plot"])
 	wellFormed(t, "periodogram", out["periodogram"])

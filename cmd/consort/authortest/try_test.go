@@ -82,3 +82,15 @@ func TestImportedCodeRuns(t *testing.T) {
 	wantFile(t, "frame\nframe\n", dir, "try/job/work/all.txt")
 	wantFile(t, "$(id); a=b 2.5 mean true\n", dir, "try/job/work/note.txt")
 }
+
+func TestTryShowsValues(t *testing.T) {
+	u := user{t: t}
+	text := strings.Replace(source("mine", "1", ""), "main = true",
+		"main = true, values = true, value = [{ name = 'p', unit = 'd' }]", 1)
+	for file, want := range map[string]string{
+		`{"p": 11.0, "p_err": 0.5}`: "11.0 ± 0.5  d", `{"p"`: "the values of output answer cannot be read",
+	} {
+		code := folder(t, text, "echo '"+file+"' >answer.txt")
+		u.want(0, want, "definition try", code, "-d", filepath.Join(t.TempDir(), "try"))
+	}
+}
