@@ -41,7 +41,7 @@ type Webhooks struct {
 
 // Event is the body of a webhook, in the form that Standard Webhooks recommends.
 type Event struct {
-	Type      string    `json:"type"`      // job.completed, job.error, job.aborted, job.held, job.archived; sweep.… likewise
+	Type      string    `json:"type"`      // job. or sweep., and completed, error, aborted, held or archived
 	Timestamp time.Time `json:"timestamp"` // when the job was done
 	Data      EventJob  `json:"data"`
 }
