@@ -3,6 +3,7 @@
 //	file.go      stored files
 //	document.go  documents that are complete in memory before they are sent
 //	stream.go    documents that are made while they are sent
+//	zip.go       results of jobs as a ZIP file
 //	memory.go    the limit for the memory of all these answers
 //	challenge.go the ways to log in
 package response

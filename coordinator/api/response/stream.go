@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/request"
 )
 
 // errDisconnected ends a stream if the client does not read.
@@ -69,5 +71,18 @@ func (h *Reservation) Stream(c *fiber.Ctx, contentType string, write func(io.Wri
 	return Stream(c, contentType, func(w *bufio.Writer, flush func() error) {
 		defer h.Release()
 		_ = write(h.Writer(w, flush)) // the status is sent already
+	})
+}
+
+// StreamWhole is Stream for formats that do not show that they are incomplete. After an error it closes the connection
+// without the end of the answer, so that the client reports a failed download.
+func (h *Reservation) StreamWhole(c *fiber.Ctx, contentType string, write func(io.Writer) error) error {
+	conn := c.Context().Conn()
+	return h.Stream(c, contentType, func(w io.Writer) error {
+		err := write(w)
+		if err != nil {
+			request.CloseNow(conn)
+		}
+		return err
 	})
 }
