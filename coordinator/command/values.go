@@ -13,13 +13,17 @@ func NewValue(v returned.Value) *Value {
 
 // Returned is the reverse of NewValue.
 func (v *Value) Returned() returned.Value {
-	r := returned.Value{Name: v.Name, Text: v.Text, Type: returned.Text, Unit: v.Unit}
-	for name, t := range valueTypes {
-		if t == v.Type {
-			r.Type = name
+	return returned.Value{Name: v.Name, Text: v.Text, Type: v.Type.Returned(), Unit: v.Unit}
+}
+
+// Returned returns the same type of package returned.
+func (t Value_Type) Returned() returned.Type {
+	for name, other := range valueTypes {
+		if other == t {
+			return name
 		}
 	}
-	return r
+	return returned.Text
 }
 
 // usesValues reports whether a command has values that a code has returned, or a definition that declares some.

@@ -35,7 +35,7 @@ file = "plots/*"
 multiplicity = "*"
 `
 
-// WithFit adds the definition fit, whose MainOutput has values. Its other outputs are catalogue and the collection plots.
+// WithFit adds the definition fit, whose MainOutput has values. It also has catalogue, and the collection plots.
 func WithFit(c *coordinator.Config) {
 	c.Definitions = append(c.Definitions,
 		definitions.Folder{Name: "fit", FS: fstest.MapFS{"definition.toml": {Data: []byte(fit)}}})

@@ -20,7 +20,7 @@ const (
 	Returned             // a value that the code has returned
 )
 
-// Column is a column of a sheet. A returned value can have the name of another column.
+// Column is a column of a sheet.
 type Column struct {
 	Name                   string
 	Kind                   Kind
@@ -31,6 +31,11 @@ type Column struct {
 	// Cell returns the value of a row with all its digits, or "" if it has none. An input has the name of its file, or
 	// of the row that it comes from. Several values have blanks between them.
 	Cell func(row int) string
+
+	// UnitOf is set instead of Unit if the rows have returned a value in different units.
+	UnitOf func(row int) string
+	// RenamedFrom is the name of a returned value that another column has, too.
+	RenamedFrom string
 }
 
 // RunLimitColumn is the name of the column for run limits that retries have changed.
@@ -45,21 +50,7 @@ func (s *Sheet) Columns() []Column {
 	for _, name := range s.changed {
 		all = append(all, s.givenColumn(name, Changed))
 	}
-	for _, c := range s.returned {
-		if c.Type == noType {
-			c.Type = command.Value_NUMBER
-		}
-		c.Cell = func(row int) string {
-			for _, v := range s.Row(row).Values {
-				if v.Name == c.Name {
-					return v.Text
-				}
-			}
-			return ""
-		}
-		all = append(all, c)
-	}
-	return all
+	return s.appendReturned(all)
 }
 
 func (s *Sheet) givenColumn(name string, kind Kind) Column {
@@ -164,37 +155,3 @@ func typeOf(d *definition.Definition, name string) command.Value_Type {
 func isNumber(t command.Value_Type) bool {
 	return t == command.Value_WHOLE || t == command.Value_NUMBER
 }
-
-// maxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
-const maxReturned = 500
-
-// addReturned adds the columns that the values of a row need. A column gets a type that fits all its cells.
-func (s *Sheet) addReturned(values []*command.Value) {
-	for n, v := range values {
-		i := n // mostly, all rows have the same values
-		if i >= len(s.returned) || s.returned[i].Name != v.Name {
-			i = slices.IndexFunc(s.returned, func(c Column) bool { return c.Name == v.Name })
-		}
-		if i < 0 && len(s.returned) == maxReturned {
-			continue
-		}
-		if i < 0 {
-			i, s.returned = len(s.returned), append(s.returned, Column{Name: v.Name, Kind: Returned, Type: noType})
-		}
-
-		c := &s.returned[i]
-		c.Unit = cmp.Or(c.Unit, v.Unit)
-		switch {
-		case v.Text == "" || v.Type == c.Type:
-		case c.Type == noType:
-			c.Type = v.Type
-		case isNumber(c.Type) && isNumber(v.Type):
-			c.Type = command.Value_NUMBER
-		default:
-			c.Type = command.Value_TEXT
-		}
-	}
-}
-
-// noType is the type of a column whose cells were all empty so far.
-const noType command.Value_Type = -1

@@ -17,10 +17,12 @@ type Sheet struct {
 	Record     *state.Sweep
 	Definition *definition.Definition
 
+	HasMoreValues bool // the rows have returned more than MaxReturned different names
+
 	plan          *plan
 	changed       []string // names that do not vary, but that retries have changed
 	rows          []*Row   // nil for a row that never had a job
-	returned      []Column // without their cells
+	returned      []returnedColumn
 	coreSeconds   float64
 	destructionUs int64
 
@@ -186,7 +188,7 @@ func (s *Service) setPlan(sheet *Sheet, e *cachedSheet, record *state.Sweep) (er
 		}
 	}
 	if sheet.Record.GetDigest() != record.Digest {
-		sheet.returned = nil
+		sheet.returned, sheet.HasMoreValues = nil, false
 	}
 	sheet.changed = sheet.plan.changedNames()
 	sheet.Definition, err = s.cfg.Definitions.OfJob(record.Definition, record.DefinitionVersion)

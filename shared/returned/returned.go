@@ -1,8 +1,8 @@
 // Package returned reads the values that a code returns in an output with values = true: a flat JSON object, or a table
 // of one row in any format of package table.
 //
-// Numbers keep all their digits. No content of a file is an error: what cannot be read is left out, with a note. Package
-// definition has the units and descriptions that an author declares.
+// Numbers keep all their digits. No content of a file is an error: what cannot be read is left out, with a note.
+// Package definition has the units and descriptions that an author declares.
 package returned
 
 import (

@@ -83,7 +83,7 @@ func (s *Set) addCell(index int, c table.Column, cell string) error {
 	return nil
 }
 
-// ParseCell returns a cell of a table as a Value has it. The datatype of its column decides; without one, the cell does.
+// ParseCell returns a cell of a table as a Value has it. The datatype of its column decides, or else the cell.
 func ParseCell(c table.Column, cell string) (string, Type) {
 	isDeclared := c.Datatype != ""
 	if cell == "" || !isDeclared && cell == "NA" { // as R writes it

@@ -189,8 +189,11 @@ func appendAttr(dst []byte, name, value string) []byte {
 	return append(dst, '"')
 }
 
-// Row writes one row, with one cell for each column. A cell is a string, bool, int, int64, float64, time.Time or nil
-// (null). Times are written in UTC; a zero time is null. Readers cannot distinguish empty text from null.
+// Digits is a number that is written as it is, so that it keeps all its digits.
+type Digits string
+
+// Row writes one row, with one cell for each column. A cell is a string, bool, int, int64, float64, Digits, time.Time
+// or nil (null). Times are written in UTC; a zero time is null. Readers cannot distinguish empty text from null.
 //
 // After an error that wraps ErrCell, nothing of the row is written and the next row may follow. Any other error is
 // final.
@@ -265,6 +268,11 @@ func (c *column) append(dst []byte, cell any) ([]byte, error) {
 		return dst, nil
 	case string:
 		return c.appendText(dst, v)
+	case Digits:
+		if c.Datatype != Long && c.Datatype != Double {
+			return nil, c.mismatch(cell)
+		}
+		return xmltext.AppendText(dst, string(v)), nil
 	case time.Time:
 		if v.IsZero() {
 			return dst, nil

@@ -14,9 +14,11 @@ var queryParameters = map[string][]string{
 	"GET /jobs/:id/results/:result/tar":     {"offset", "limit"},
 	"GET /jobs/:id/provenance":              {"format", "model", "gd", "attributes", "data"},
 
-	"GET /sweeps":            {"cursor", "limit"},
-	"GET /sweeps/:name":      {"version", "wait"},
-	"GET /sweeps/:name/rows": {"where", "cursor", "limit"},
+	"GET /sweeps":               {"cursor", "limit"},
+	"GET /sweeps/:name":         {"version", "wait"},
+	"GET /sweeps/:name/table":   {"format", "where", "stack"},
+	"GET /sweeps/:name/results": {"where", "result"},
+	"GET /sweeps/:name/rows":    {"where", "cursor", "limit"},
 
 	"POST /definitions": {"draft"},
 

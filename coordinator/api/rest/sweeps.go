@@ -32,6 +32,8 @@ func (h *Handlers) addSweepRoutes(r fiber.Router) {
 		return sendSaved(c, false, h.Sweeps.Delete(request.Context(c), p, name))
 	}))
 	r.Get("/sweeps/:name/rows", h.listRows)
+	r.Get("/sweeps/:name/table", h.getSweepTable)
+	r.Get("/sweeps/:name/results", h.getSweepResults)
 	r.Post("/sweeps/:name/missing", onSweep(h.findMissingFiles))
 	r.Put("/sweeps/:name/files/:sha256", onSweep(h.putSweepFile))
 	r.Post("/sweeps/:name/retry", onSweep(h.retrySweep))

@@ -1,0 +1,150 @@
+package rest
+
+import (
+	"fmt"
+	"io"
+	"net/url"
+	"regexp"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/response"
+	"consort/coordinator/command"
+	"consort/coordinator/sweeps"
+	"consort/coordinator/sweeps/export"
+	"consort/shared/userapi"
+)
+
+// maxZipFiles limits a ZIP file, whose directory is in memory until its end.
+const maxZipFiles = 200_000
+
+// openRows opens the sweep of a request, and selects its rows. It also returns a parameter that names a result.
+func (h *Handlers) openRows(c *fiber.Ctx, key string) (sheet *sweeps.Sheet, rows []int, result string, err error) {
+	if result, err = singleParameter(c, key); err != nil {
+		return nil, nil, "", err
+	}
+	if sheet, err = h.openSweep(c); err != nil {
+		return nil, nil, "", err
+	}
+	if result == "result" { // as for a job
+		result = sheet.Definition.Main().Name
+	}
+	rows, err = selectRows(c, sheet)
+	return sheet, rows, result, err
+}
+
+func singleParameter(c *fiber.Ctx, name string) (string, error) {
+	pairs, err := request.Query(c)
+	if err != nil {
+		return "", err
+	}
+	value, _, err := pairs.Single(name)
+	return value, err
+}
+
+// describeDownload sets the name of the file, and the notes about it.
+func describeDownload(c *fiber.Ctx, sheet *sweeps.Sheet, result, ending string, notes []string) {
+	name := sheet.Record.Name
+	if result != "" {
+		name += "-" + result
+	}
+	c.Set(fiber.HeaderContentDisposition, fmt.Sprintf(`attachment; filename="%s.%s"`, name, ending))
+	for _, note := range notes {
+		c.Response().Header.Add(userapi.NoteHeader, notInHeader.ReplaceAllStringFunc(note, url.PathEscape))
+	}
+}
+
+// notInHeader matches what a note has as %XX.
+var notInHeader = regexp.MustCompile(`[^ -~]|%`)
+
+func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
+	name, err := singleParameter(c, "format")
+	if err != nil {
+		return err
+	}
+	format, err := export.FormatNamed(name)
+	if err != nil {
+		return err
+	}
+	sheet, rows, stack, err := h.openRows(c, "stack")
+	if err != nil {
+		return err
+	}
+
+	table, err := h.sweepTable(c, sheet, rows, stack)
+	if err != nil {
+		return err
+	}
+	file, err := table.In(format)
+	if err != nil {
+		return err
+	}
+	memory, err := response.ReserveMemory(c, response.StreamMemory)
+	if err != nil {
+		return err
+	}
+	describeDownload(c, sheet, stack, format.Name, file.Notes)
+	return memory.StreamWhole(c, format.ContentType, file.Write)
+}
+
+func (h *Handlers) sweepTable(c *fiber.Ctx, sheet *sweeps.Sheet, rows []int, stack string) (*export.Table, error) {
+	if stack != "" {
+		ctx, stop := request.ClientContext(c)
+		defer stop()
+		return export.Stack(ctx, h.Jobs, request.Principal(c), sheet, rows, stack)
+	}
+	list := request.Base(c) + request.EscapePath("rest", sheet.Record.Definition) + "/"
+	return export.OfSweep(sheet, rows, func(job, result string) string { return list + job + "/results/" + result }), nil
+}
+
+// getSweepResults answers with a ZIP file that has a folder for each row.
+func (h *Handlers) getSweepResults(c *fiber.Ctx) error {
+	sheet, rows, result, err := h.openRows(c, "result")
+	if err != nil {
+		return err
+	}
+	rows, notes, err := export.RowsWith(sheet, rows, result)
+	if err != nil {
+		return err
+	}
+
+	var files int64
+	for _, i := range rows {
+		files += response.CountFiles(chosenResults(sheet.Row(i), result))
+	}
+	if files > maxZipFiles {
+		return fmt.Errorf("%w: the rows have %d files, and a ZIP file can have %d; select fewer, or use: "+
+			"consort sweep results get", command.ErrInvalid, files, maxZipFiles)
+	}
+	memory, err := response.ReserveZipMemory(c, response.ZipMemory(files))
+	if err != nil {
+		return err
+	}
+
+	ctx, p := request.Context(c), request.Principal(c)
+	describeDownload(c, sheet, result, "zip", notes)
+	return memory.StreamWhole(c, "application/zip", func(w io.Writer) error {
+		archive := response.NewResultsZip(ctx, h.Jobs, w)
+		for _, i := range rows {
+			j, err := h.Jobs.Get(ctx, p, "", sheet.Row(i).Job)
+			if err != nil {
+				return err
+			}
+			if err := archive.Add(sheet.Name(i), j, chosenResults(sheet.Row(i), result)); err != nil {
+				return err
+			}
+		}
+		return archive.Close(notes...)
+	})
+}
+
+// chosenResults returns one result of a row, or all for "".
+func chosenResults(r *sweeps.Row, result string) []*command.Output {
+	for _, o := range r.Results {
+		if o.Id == result {
+			return []*command.Output{o}
+		}
+	}
+	return r.Results
+}

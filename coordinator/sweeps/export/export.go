@@ -1,0 +1,133 @@
+// Package export writes the table of a sweep, and the tables that its rows have made, as CSV, ECSV, VOTable or FITS. It
+// knows nothing of HTTP.
+//
+// The rows are read twice, so that memory does not grow with their number. The first pass finds the types and widths of
+// the columns, all errors, and all that a format cannot hold as it is. The second pass writes.
+//
+//	sheet.go, stack.go   the two kinds of tables
+//	column.go            what the first pass finds
+//	layout.go, units.go  names and units as a format allows them
+//	text.go, …           the formats
+package export
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/votable"
+)
+
+// Table is a table after the first pass.
+type Table struct {
+	name    string
+	columns []column
+	length  int64
+	// rows calls visit for each row, with cells as a returned.Value has them. visit must not keep the slice.
+	rows  func(visit func(cells []string) error) error
+	notes []string
+}
+
+// Format is a format of tables.
+type Format struct {
+	Name        string // also the ending of its files
+	ContentType string
+
+	aliases    []string
+	plainNames bool // names have only letters, digits and "_"
+	// unit returns a unit as the format has it, or "" if it needs a column of its own.
+	unit func(string) string
+	// prepare notes what the format cannot hold as it is.
+	prepare func(*File) error
+	write   func(*File, *bufio.Writer) error
+}
+
+var formats = []*Format{
+	{
+		Name: "csv", ContentType: "text/csv; charset=utf-8; header=present",
+		unit: func(string) string { return "" }, prepare: prepareCSV, write: writeCSV,
+	},
+	{Name: "ecsv", ContentType: "text/plain; charset=utf-8", unit: ecsvUnit, prepare: prepareECSV, write: writeECSV},
+	{
+		Name: "vot", ContentType: votable.ContentType, aliases: []string{"votable", "xml"}, plainNames: true,
+		unit: voUnit, prepare: prepareVOTable, write: writeVOTable,
+	},
+	{
+		Name: "fits", ContentType: "application/fits", aliases: []string{"fit"}, plainNames: true,
+		unit: fitsUnit, prepare: prepareFITS, write: writeFITS,
+	},
+}
+
+// FormatNamed returns a format. Without a name, it is CSV.
+func FormatNamed(name string) (*Format, error) {
+	for _, f := range formats {
+		if lower := strings.ToLower(name); name == "" || lower == f.Name || slices.Contains(f.aliases, lower) {
+			return f, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: unknown format %.40q; supported: csv, ecsv, vot, fits", command.ErrInvalid, name)
+}
+
+// File is a table in a format.
+type File struct {
+	// Notes report what is missing, renamed or changed. Each is one line. Formats with comments contain them, too.
+	Notes []string
+
+	table   *Table
+	format  *Format
+	columns []column // those of the table, and then those with units
+	units   []string // the cells of the columns with units, which are the same in each row
+}
+
+// In returns the table in a format.
+func (t *Table) In(format *Format) (*File, error) {
+	f := &File{table: t, format: format, columns: slices.Clone(t.columns), Notes: slices.Clone(t.notes)}
+	f.placeUnits()
+	f.chooseNames()
+	f.note("the whole numbers in %s are text, because they need more than 64 bits", (*column).isTooWide)
+	if err := format.prepare(f); err != nil {
+		return nil, err
+	}
+	for i, note := range f.Notes {
+		f.Notes[i] = oneLine(command.Clip(note, maxNote))
+	}
+	return f, nil
+}
+
+// Write writes the file. It fails only if w does, or if the files of a stack can no longer be read.
+func (f *File) Write(w io.Writer) error {
+	out := bufio.NewWriterSize(w, 64<<10)
+	if err := f.format.write(f, out); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+// eachRow calls visit with a cell for each column of the file.
+func (f *File) eachRow(visit func(cells []string) error) error {
+	var all []string
+	return f.table.rows(func(cells []string) error {
+		all = append(append(all[:0], cells...), f.units...)
+		return visit(all)
+	})
+}
+
+// writeRows writes each row as appendCell makes its cells, with a separator between them and an end after them.
+func (f *File) writeRows(w io.Writer, separator, end string, appendCell func([]byte, *column, string) []byte) error {
+	var line []byte
+	return f.eachRow(func(cells []string) error {
+		line = line[:0]
+		for i, cell := range cells {
+			if i > 0 {
+				line = append(line, separator...)
+			}
+			line = appendCell(line, &f.columns[i], cell)
+		}
+		line = append(line, end...)
+		_, err := w.Write(line)
+		return err
+	})
+}

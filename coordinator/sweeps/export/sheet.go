@@ -1,0 +1,122 @@
+package export
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+
+	"consort/coordinator/sweeps"
+	"consort/shared/returned"
+)
+
+func rowColumn() column {
+	return column{
+		name: "row", ucd: "meta.id", description: "Name of the row of the sweep", isOurs: true, declared: returned.Text,
+	}
+}
+
+// sheetTable makes the table of a sweep.
+type sheetTable struct {
+	Table
+	sheet *sweeps.Sheet
+	cells []func(row int) string // for each column
+}
+
+// OfSweep returns the table with one line for each of some rows. link returns the address of a job's result.
+func OfSweep(sheet *sweeps.Sheet, rows []int, link func(job, result string) string) *Table {
+	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows))}, sheet: sheet}
+	t.add(rowColumn(), sheet.Name)
+	t.addValues()
+	t.addState()
+	t.addLinks(link)
+	t.addMixedUnits()
+
+	for i := range t.columns {
+		for _, row := range rows {
+			t.columns[i].observeDeclared(t.cells[i](row))
+		}
+	}
+	t.rows = func(visit func([]string) error) error {
+		cells := make([]string, len(t.cells))
+		for _, row := range rows {
+			for i, cell := range t.cells {
+				cells[i] = cell(row)
+			}
+			if err := visit(cells); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return &t.Table
+}
+
+func (t *sheetTable) add(c column, cell func(row int) string) {
+	t.columns, t.cells = append(t.columns, c), append(t.cells, cell)
+}
+
+func (t *sheetTable) addValues() {
+	var renamed []string
+	for _, c := range t.sheet.Columns() {
+		t.add(column{name: c.Name, unit: c.Unit, ucd: c.UCD, description: c.Description, declared: c.Type.Returned()}, c.Cell)
+		if c.RenamedFrom != "" {
+			renamed = append(renamed, c.RenamedFrom+" to "+c.Name)
+		}
+	}
+	if len(renamed) > 0 {
+		t.notes = append(t.notes, "renamed, because another column has the name: "+listed("value", renamed))
+	}
+	if t.sheet.HasMoreValues {
+		t.notes = append(t.notes, fmt.Sprintf("the rows have returned more than %d different names; the values with the "+
+			"other names are only in their jobs", sweeps.MaxReturned))
+	}
+}
+
+func (t *sheetTable) addState() {
+	add := func(c column, cell func(*sweeps.Row) string) {
+		c.isOurs = true
+		t.add(c, func(row int) string { return cell(t.sheet.Row(row)) })
+	}
+	add(column{name: "phase", ucd: "meta.code.status", description: "Phase of the row", declared: returned.Text},
+		func(r *sweeps.Row) string { return string(r.Phase) })
+	add(column{name: "reason", ucd: "meta.note", description: "Why the row has not completed", declared: returned.Text},
+		func(r *sweeps.Row) string { return oneLine(r.Reason) })
+	add(column{name: "job", ucd: "meta.id", description: "Job of the row", declared: returned.Text},
+		func(r *sweeps.Row) string { return r.Job })
+	add(column{
+		name: "core_seconds", unit: "s", ucd: "time.duration", description: "Cores times run time, of all attempts",
+		declared: returned.Number,
+	}, func(r *sweeps.Row) string {
+		if r.EndedUs == 0 {
+			return ""
+		}
+		return strconv.FormatFloat(math.Round(r.CoreSeconds*1e6)/1e6, 'f', -1, 64) // times are in microseconds
+	})
+}
+
+func (t *sheetTable) addLinks(link func(job, result string) string) {
+	for _, o := range t.sheet.Definition.Outputs {
+		c := column{name: o.Name + "_url", ucd: "meta.ref.url", description: "Result " + o.Name, declared: returned.Text}
+		t.add(c, func(row int) string {
+			if r := t.sheet.Row(row); !r.Expired && resultOf(r, o.Name) != nil {
+				return link(r.Job, o.Name)
+			}
+			return ""
+		})
+	}
+}
+
+// addMixedUnits adds a column for the units of each value whose unit differs between rows.
+func (t *sheetTable) addMixedUnits() {
+	var names []string
+	for _, c := range t.sheet.Columns() {
+		if c.UnitOf != nil {
+			t.add(unitColumn(c.Name), c.UnitOf)
+			names = append(names, c.Name)
+		}
+	}
+	if len(names) > 0 {
+		t.notes = append(t.notes, fmt.Sprintf("the rows have different units in %s; they are in column NAME%s",
+			listed("column", names), unitSuffix))
+	}
+}

@@ -1,0 +1,305 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/jobs"
+	"consort/coordinator/sweeps"
+	"consort/shared/returned"
+	"consort/shared/table"
+	"consort/shared/value"
+)
+
+// Limits of a stack.
+const (
+	maxColumns   = 2000
+	maxFileNotes = 3
+)
+
+var ucdPattern = regexp.MustCompile(`^[\w.:;-]+$`)
+
+// stack joins the tables that the rows of a sweep have made.
+type stack struct {
+	Table
+	ctx    context.Context
+	jobs   *jobs.Service
+	result string
+	parts  []part
+
+	places    map[columnKey]int // in columns
+	origins   []origin          // of each column
+	tables    int               // parts that have rows
+	fileNotes []fileNote
+}
+
+// part is the table of one row.
+type part struct {
+	row    string
+	job    *jobs.Job
+	output *command.Output
+}
+
+// columnKey identifies a column among all files. One file can have a name several times.
+type columnKey struct {
+	name       string
+	occurrence int
+}
+
+// origin is where a column was found. Tables without rows do not count.
+type origin struct {
+	firstRow string
+	tables   int
+	isArray  bool
+}
+
+// fileNote is a note about the files of some rows.
+type fileNote struct {
+	text string
+	rows []string
+}
+
+// Stack returns the tables that some rows have as a result, one below the other, with the column row. Columns are
+// matched by their names. It reads all files, and fails if one is no table, or if the units of a column differ.
+func Stack(
+	ctx context.Context, service *jobs.Service, p auth.Principal, sheet *sweeps.Sheet, rows []int, result string,
+) (*Table, error) {
+	rows, notes, err := RowsWith(sheet, rows, result)
+	if err != nil {
+		return nil, err
+	}
+	s := &stack{
+		Table: Table{name: result, columns: []column{rowColumn()}, notes: notes},
+		ctx:   ctx, jobs: service, result: result, places: map[columnKey]int{}, origins: make([]origin, 1),
+	}
+
+	for _, i := range rows {
+		head, err := service.Head(ctx, p, "", sheet.Row(i).Job)
+		if err != nil {
+			return nil, fmt.Errorf("the job of row %s: %w", sheet.Name(i), err)
+		}
+		one := part{sheet.Name(i), &jobs.Job{Job: head}, resultOf(sheet.Row(i), result)}
+		if err := s.survey(one); err != nil {
+			return nil, err
+		}
+		s.parts = append(s.parts, one)
+	}
+	s.addNotes()
+	s.ctx, s.rows = context.WithoutCancel(ctx), s.eachRow // the second pass ends when it cannot write
+	return &s.Table, nil
+}
+
+// open calls read with the table of a part. An error that the content has caused wraps command.ErrInvalid.
+func (s *stack) open(p part, read func(*table.Reader) error) error {
+	if p.output.Collection {
+		return fmt.Errorf("%w: result %s of row %s is a collection or a folder; only single files can be stacked",
+			command.ErrInvalid, s.result, p.row)
+	}
+	file, err := s.jobs.OpenResult(p.job, p.output)
+	if err != nil {
+		return fmt.Errorf("result %s of row %s: %w", s.result, p.row, err)
+	}
+	defer file.Close()
+
+	r, err := table.NewReader(file, table.Options{})
+	if err == nil && r.Name == "LDAC_IMHEAD" { // Source-Extractor has the header of its image before the catalogue
+		err = r.NextTable()
+	}
+	if err == nil {
+		err = read(r)
+	}
+	if err == nil || s.ctx.Err() != nil || content.IsUnreadable(err) || errors.Is(err, content.ErrAway) {
+		return err
+	}
+	return fmt.Errorf("%w: result %s of row %s: %w", command.ErrInvalid, s.result, p.row, err)
+}
+
+func (s *stack) readRows(r *table.Reader, visit func(cells []string) error) error {
+	for {
+		row, err := r.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err := cmp.Or(err, s.ctx.Err()); err != nil {
+			return err
+		}
+		for i, cell := range row.Cells {
+			row.Cells[i] = validText(cell)
+		}
+		if err := visit(row.Cells); err != nil {
+			return err
+		}
+	}
+}
+
+func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
+
+// survey is the first pass over a part.
+func (s *stack) survey(p part) error {
+	return s.open(p, func(r *table.Reader) error {
+		places, err := s.place(r.Columns)
+		if err != nil {
+			return err
+		}
+
+		before := s.length
+		err = s.readRows(r, func(cells []string) error {
+			s.length++
+			for i, cell := range cells {
+				text, t := returned.ParseCell(r.Columns[i], cell)
+				s.columns[places[i]].observe(cell, text, t)
+			}
+			return nil
+		})
+		if err == nil && s.length > before {
+			err = s.addTable(p.row, r.Columns, places)
+		}
+		if err == nil {
+			s.noteFile(p.row, r, s.length == before)
+		}
+		return err
+	})
+}
+
+// place returns where the columns of a file are in the stack, and adds those that are new.
+func (s *stack) place(columns []table.Column) ([]int, error) {
+	places, seen := make([]int, len(columns)), map[string]int{}
+	for i, c := range columns {
+		name := cmp.Or(oneLine(validText(c.Name)), fmt.Sprint("col", i+1))
+		key := columnKey{name, seen[name]}
+		seen[name]++
+		if s.places[key] == 0 {
+			if len(s.columns) > maxColumns {
+				return nil, fmt.Errorf("the tables have more than %d different columns", maxColumns)
+			}
+			s.places[key] = len(s.columns)
+			s.columns, s.origins = append(s.columns, newColumn(name, c)), append(s.origins, origin{})
+		}
+		places[i] = s.places[key]
+	}
+	return places, nil
+}
+
+func newColumn(name string, from table.Column) column {
+	c := column{
+		name: name, unit: validText(from.Unit), ucd: ucdPattern.FindString(from.UCD),
+		description: validText(from.Description), declared: returned.Text,
+	}
+	if from.Numeric {
+		c.declared = returned.Number
+	}
+	return c
+}
+
+// addTable counts a table with rows for its columns, whose units must be those of the tables before it.
+func (s *stack) addTable(row string, columns []table.Column, places []int) error {
+	s.tables++
+	s.columns[0].observeDeclared(row)
+	for i, from := range columns {
+		c, o, unit := &s.columns[places[i]], &s.origins[places[i]], validText(from.Unit)
+		if o.tables++; o.tables == 1 {
+			o.firstRow, c.unit = row, unit
+		}
+		if !value.SameUnit(c.unit, unit) && (fitsUnit(unit) == "" || fitsUnit(unit) != fitsUnit(c.unit)) {
+			return fmt.Errorf("column %.70s has the unit %.70q, but %.70q in row %s; select rows with the same units",
+				c.name, unit, c.unit, o.firstRow)
+		}
+		o.isArray = o.isArray || isArray(from)
+	}
+	return nil
+}
+
+// isArray reports whether a column of a VOTable or FITS file has several numbers in each cell.
+func isArray(c table.Column) bool {
+	return !c.Numeric && slices.Contains([]string{"unsignedByte", "short", "int", "long", "float", "double"}, c.Datatype)
+}
+
+// noteFile collects the notes about a file that was read. Of those from the reader, the first few kinds are enough.
+func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
+	add := func(text string) {
+		i := slices.IndexFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
+		if i < 0 {
+			i, s.fileNotes = len(s.fileNotes), append(s.fileNotes, fileNote{text: text})
+		}
+		if rows := s.fileNotes[i].rows; len(rows) == 0 || rows[len(rows)-1] != row {
+			s.fileNotes[i].rows = append(rows, row)
+		}
+	}
+	for _, text := range r.Notes() {
+		isKnown := slices.ContainsFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
+		if !isKnown && len(s.fileNotes) >= maxFileNotes {
+			text = "other lines or parts of the file are skipped or in doubt, as its preview shows"
+		}
+		add(text)
+	}
+	if isEmpty {
+		add("the table has no lines")
+	}
+	if r.NextTable() == nil {
+		add("the file has further tables, which are left out")
+	}
+}
+
+func (s *stack) addNotes() {
+	for _, n := range s.fileNotes {
+		s.notes = append(s.notes, listed("row", n.rows)+": "+validText(n.text))
+	}
+
+	var partial, arrays, mixed []string
+	for i, o := range s.origins[1:] {
+		c := &s.columns[i+1]
+		if o.tables < s.tables {
+			partial = append(partial, fmt.Sprintf("%s (in %d of %d)", c.name, o.tables, s.tables))
+		}
+		if o.isArray {
+			arrays = append(arrays, c.name)
+		} else if c.found == returned.Text && c.declared == returned.Number {
+			mixed = append(mixed, c.name)
+		}
+	}
+	add := func(text string, names []string) {
+		if len(names) > 0 {
+			s.notes = append(s.notes, fmt.Sprintf(text, listed("column", names)))
+		}
+	}
+	add("only some tables have %s; the other cells are empty", partial)
+	add("the arrays in %s are text, with blanks between their numbers", arrays)
+	add("some cells of %s are no numbers, so all are text", mixed)
+}
+
+// eachRow is the second pass.
+func (s *stack) eachRow(visit func(cells []string) error) error {
+	all := make([]string, len(s.columns))
+	for _, p := range s.parts {
+		clear(all)
+		all[0] = p.row
+		err := s.open(p, func(r *table.Reader) error {
+			places, err := s.place(r.Columns)
+			if err != nil {
+				return err
+			}
+			return s.readRows(r, func(cells []string) error {
+				for i, cell := range cells {
+					if !s.columns[places[i]].isText() {
+						cell, _ = returned.ParseCell(r.Columns[i], cell)
+					}
+					all[places[i]] = cell
+				}
+				return visit(all)
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

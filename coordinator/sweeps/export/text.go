@@ -1,0 +1,122 @@
+package export
+
+import (
+	"bufio"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"consort/shared/returned"
+)
+
+// isFormula reports whether a spreadsheet would compute a text. It reads numbers with a sign as numbers.
+func isFormula(text string) bool {
+	switch start := strings.TrimLeft(text, " "); {
+	case start == "" || !strings.Contains("=+-@\t\r", start[:1]):
+		return false
+	case start[0] == '+' || start[0] == '-':
+		_, err := strconv.ParseFloat(start, 64)
+		return err != nil || strings.Trim(start, "+-.eE0123456789") != ""
+	}
+	return true
+}
+
+func prepareCSV(f *File) error {
+	f.note("text in %s that begins with = + - or @ has an apostrophe before it, so that spreadsheets do not compute it; "+
+		"the other formats have it unchanged", func(c *column) bool { return c.isText() && c.formula || isFormula(c.name) })
+	return nil
+}
+
+func writeCSV(f *File, w *bufio.Writer) error {
+	var header []string
+	for _, c := range f.columns {
+		header = append(header, string(appendCSVText(nil, c.name)))
+	}
+	fmt.Fprintln(w, strings.Join(header, ","))
+
+	return f.writeRows(w, ",", "\n", func(line []byte, c *column, cell string) []byte {
+		if c.isText() {
+			return appendCSVText(line, cell)
+		}
+		if strings.HasSuffix(cell, "Inf") { // the only spelling that Java and Python both read
+			cell = strings.TrimPrefix(cell, "+") + "inity"
+		}
+		return append(line, cell...)
+	})
+}
+
+// appendCSVText also quotes semicolons and tabs, at which spreadsheets in some countries would begin a new cell.
+func appendCSVText(line []byte, text string) []byte {
+	if isFormula(text) {
+		text = "'" + text
+	}
+	if strings.ContainsAny(text, "\",;\t\r\n#") || strings.TrimSpace(text) != text {
+		return appendQuoted(line, text)
+	}
+	return append(line, text...)
+}
+
+func appendQuoted(line []byte, text string) []byte {
+	return append(append(append(line, '"'), strings.ReplaceAll(text, `"`, `""`)...), '"')
+}
+
+// isLineBreak is true for all at which Python splits lines.
+func isLineBreak(r rune) bool {
+	return strings.ContainsRune("\n\r\v\f\x1c\x1d\x1e\u0085\u2028\u2029", r)
+}
+
+func prepareECSV(f *File) error {
+	f.note(`line breaks in %s are written as \n`, func(c *column) bool { return c.lines })
+	return nil
+}
+
+var (
+	ecsvTypes = map[returned.Type]string{
+		returned.Text: "string", returned.Whole: "int64", returned.Number: "float64", returned.Boolean: "bool",
+	}
+	ecsvWords = map[string]string{"": `""`, "true": "True", "false": "False", "NaN": "nan", "+Inf": "inf", "-Inf": "-inf"}
+)
+
+func writeECSV(f *File, w *bufio.Writer) error {
+	writeECSVHeader(f, w)
+	return f.writeRows(w, " ", "\n", func(line []byte, c *column, cell string) []byte {
+		if c.lines {
+			cell = escapeWhere(cell, isLineBreak)
+		}
+		if c.isText() {
+			return appendQuoted(line, cell)
+		}
+		if word, found := ecsvWords[cell]; found {
+			cell = word
+		}
+		return append(line, cell...)
+	})
+}
+
+// writeECSVHeader writes YAML, whose strings in double quotes have the escapes of Go.
+func writeECSVHeader(f *File, w *bufio.Writer) {
+	optional := func(format, text string) {
+		if text != "" {
+			fmt.Fprintf(w, format, text)
+		}
+	}
+	var names []string
+	w.WriteString("# %ECSV 1.0\n# ---\n# datatype:\n")
+	for _, c := range f.columns {
+		fmt.Fprintf(w, "# - {name: %q, datatype: %s", c.name, ecsvTypes[c.kind()])
+		optional(", unit: %q", c.unit)
+		optional(", description: %q", c.description)
+		optional(", meta: {ucd: %q}", c.ucd)
+		w.WriteString("}\n")
+		names = append(names, string(appendQuoted(nil, c.name)))
+	}
+
+	fmt.Fprintf(w, "# meta:\n#   name: %q\n", f.table.name)
+	if len(f.Notes) > 0 {
+		w.WriteString("#   comments:\n")
+	}
+	for _, note := range f.Notes {
+		fmt.Fprintf(w, "#   - %q\n", note)
+	}
+	fmt.Fprintln(w, strings.Join(names, " "))
+}

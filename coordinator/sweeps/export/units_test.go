@@ -1,0 +1,40 @@
+package export
+
+import "testing"
+
+func TestUnits(t *testing.T) {
+	for _, c := range []struct{ text, vo, fits string }{
+		{"km/s", "km/s", "km/s"},
+		{"yr**-1", "yr**-1", "yr**-1"},
+		{"km s-1", "km.s**-1", "km.s**-1"},
+		{"1/d", "d**-1", "d**-1"},
+		{"days", "d", "d"},
+		{"µm", "um", "um"},
+		{"pix", "pixel", "pix"},
+		{"M_sun/yr", "solMass.yr**-1", "solMass.yr**-1"},
+		{"W/(m2 Hz)", "W.m**-2.Hz**-1", "W.m**-2.Hz**-1"},
+		{"Angstrom", "1e-1nm", "Angstrom"},
+		{"1e-17 erg/s/cm^2/Å", "1e-23J.s**-1.cm**-2.nm**-1", "10**-17 erg.s**-1.cm**-2.Angstrom**-1"},
+		{"W/m2 Hz", "", ""},
+		{"m**0.5", "", ""},
+		{"m**10", "", ""},
+		{"mag(AB)", "", ""},
+		{"dex", "", ""},
+		{"%", "", ""},
+	} {
+		if vo, fits := voUnit(c.text), fitsUnit(c.text); vo != c.vo || fits != c.fits {
+			t.Errorf("%q: got %q in VOTable and %q in FITS, want %q and %q", c.text, vo, fits, c.vo, c.fits)
+		}
+	}
+}
+
+func TestFormulas(t *testing.T) {
+	for text, want := range map[string]bool{
+		"=1+1": true, " =A1": true, "@SUM(A1)": true, "\tx": true, "+1+1": true, "-x": true, "-Inf": true, "-0x1p2": true,
+		"-1.5": false, "+2e-3": false, "a=1": false, "": false,
+	} {
+		if got := isFormula(text); got != want {
+			t.Errorf("%q is a formula: got %v, want %v", text, got, want)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package sweeps
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/definition"
+	"consort/shared/value"
+)
+
+// MaxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
+const MaxReturned = 500
+
+// returnedPrefix begins the name of the column of a value whose own name is that of another column.
+const returnedPrefix = "returned_"
+
+// stateColumns are the names that conditions and tables have for each row.
+var stateColumns = []string{"row", "phase", "reason", "failure", "job", "site", "core_seconds"}
+
+// noType is the type of a column whose cells were all empty so far.
+const noType command.Value_Type = -1
+
+// returnedColumn is what the values with one name have in common.
+type returnedColumn struct {
+	name       string
+	position   int // among the values of the first row that had it
+	kind       command.Value_Type
+	unit       string
+	mixedUnits bool
+}
+
+// addReturned adds the columns that the values of a row need. A column gets a type that fits all its cells.
+func (s *Sheet) addReturned(values []*command.Value) {
+	for n, v := range values {
+		i := n // mostly, all rows have the same values
+		if i >= len(s.returned) || s.returned[i].name != v.Name {
+			i = slices.IndexFunc(s.returned, func(c returnedColumn) bool { return c.name == v.Name })
+		}
+		if i < 0 && len(s.returned) == MaxReturned {
+			s.HasMoreValues = true
+			continue
+		}
+		if i < 0 {
+			i, s.returned = len(s.returned), append(s.returned, returnedColumn{name: v.Name, position: n, kind: noType})
+		}
+		if v.Text != "" {
+			s.returned[i].add(v.Type, s.unitOf(v))
+		}
+	}
+}
+
+func (c *returnedColumn) add(kind command.Value_Type, unit string) {
+	switch {
+	case c.kind == noType:
+		c.kind, c.unit = kind, unit
+	case kind == c.kind:
+	case isNumber(c.kind) && isNumber(kind):
+		c.kind = command.Value_NUMBER
+	default:
+		c.kind = command.Value_TEXT
+	}
+	c.mixedUnits = c.mixedUnits || !value.SameUnit(c.unit, unit)
+}
+
+func (s *Sheet) unitOf(v *command.Value) string {
+	if v == nil || v.Unit != "" {
+		return v.GetUnit()
+	}
+	unit, _, _ := s.Definition.Returned(v.Name)
+	return unit
+}
+
+// of returns the value of a row, or nil.
+func (c *returnedColumn) of(r *Row) *command.Value {
+	if c.position < len(r.Values) && r.Values[c.position].Name == c.name {
+		return r.Values[c.position]
+	}
+	if i := slices.IndexFunc(r.Values, func(v *command.Value) bool { return v.Name == c.name }); i >= 0 {
+		return r.Values[i]
+	}
+	return nil
+}
+
+// appendReturned adds the columns of the returned values to those of what varies.
+func (s *Sheet) appendReturned(all []Column) []Column {
+	taken := slices.Clone(stateColumns)
+	for _, c := range all {
+		taken = append(taken, strings.ToLower(c.Name))
+	}
+	for _, r := range s.returned {
+		c := s.columnOf(r)
+		base := strings.TrimSuffix(r.name, definition.ErrorSuffix) // an error keeps the name of its value
+		if slices.Contains(taken, strings.ToLower(r.name)) || slices.Contains(taken, strings.ToLower(base)) &&
+			slices.ContainsFunc(s.returned, func(other returnedColumn) bool { return other.name == base }) {
+			c.Name, c.RenamedFrom = returnedPrefix+r.name, r.name
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (s *Sheet) columnOf(r returnedColumn) Column {
+	c := Column{Name: r.name, Kind: Returned, Type: r.kind}
+	c.Cell = func(row int) string { return r.of(s.Row(row)).GetText() }
+	c.Unit, c.UCD, c.Description = s.Definition.Returned(r.name)
+	c.Unit = cmp.Or(r.unit, c.Unit)
+	if r.mixedUnits {
+		c.Unit, c.UnitOf = "", func(row int) string { return s.unitOf(r.of(s.Row(row))) }
+	}
+	if r.kind == noType {
+		c.Type = command.Value_NUMBER
+	}
+	return c
+}
