@@ -44,6 +44,7 @@ var sections = []section{
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
 	{"results", "a job with 50,000 output files, and their download, compared with their zip file", measureResults},
+	{"sweeps", "submit, table and page of sweeps with 10,000 and 100,000 rows, and the steps of a chain", measureSweeps},
 	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
 	{"copies", "upload of outputs with three nodes, compared with one", measureCopies},
 	{"prov", "lineage queries with two million files", measureProvenance},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -92,23 +93,30 @@ func runStampJob(ctx context.Context, s *server) (started, ended time.Duration, 
 		return 0, 0, err
 	}
 
-	phase := uws.Queued
-	for !phase.Final() {
-		doc, err := s.client.UWSJob(ctx, job, uws.Wait{Seconds: 50, Phase: phase})
-		if err != nil {
-			return 0, 0, err
-		}
-		phase = doc.Phase
+	if err := s.waitWithoutPauses(ctx, job); err != nil {
+		return 0, 0, err
 	}
-
 	ended = time.Since(begin)
-	if phase != uws.Completed {
-		return 0, 0, fmt.Errorf("job %s ended as %s", job.ID, phase)
-	}
 	text, err := s.get(fmt.Sprintf("/rest/stamp/%s/results/stamp/stamp.txt", job.ID))
 	if err != nil {
 		return 0, 0, err
 	}
 	ns, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	return time.Unix(0, ns).Sub(begin), ended, err
+}
+
+// waitWithoutPauses waits until a queued job has completed, and learns it as early as possible.
+func (s *server) waitWithoutPauses(ctx context.Context, job userapi.Ref) error {
+	phase := uws.Queued
+	for !phase.Final() {
+		doc, err := s.client.UWSJob(ctx, job, uws.Wait{Seconds: 50, Phase: phase})
+		if err != nil {
+			return err
+		}
+		phase = doc.Phase
+	}
+	if phase != uws.Completed {
+		return fmt.Errorf("job %s ended as %s", job.ID, phase)
+	}
+	return nil
 }

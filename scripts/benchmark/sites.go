@@ -98,8 +98,8 @@ func (s *slurmSite) logCalls() error {
 		os.Setenv("SLURM_CONF", filepath.Join(s.state, "etc", "slurm.conf")))
 }
 
-// startAgent enrols a site that allows one definition, and starts its agent.
-func (b *bench) startAgent(ctx context.Context, s *server, definition string, room agent.Batch) (*process, error) {
+// startAgent enrols a site that allows some definitions, named between blanks, and starts its agent.
+func (b *bench) startAgent(ctx context.Context, s *server, definitions string, room agent.Batch) (*process, error) {
 	invitation, err := s.client.AddSite(ctx, userapi.AddSite{Name: "bench"})
 	if err != nil {
 		return nil, err
@@ -109,7 +109,10 @@ func (b *bench) startAgent(ctx context.Context, s *server, definition string, ro
 	if err != nil {
 		return nil, err
 	}
-	policy := "format = 1\n[[allow]]\ndefinition = '" + definition + "'\nversion = ['*']\n"
+	policy := "format = 1\n"
+	for name := range strings.FieldsSeq(definitions) {
+		policy += "[[allow]]\ndefinition = '" + name + "'\nversion = ['*']\n"
+	}
 	if err := os.WriteFile(done.PolicyFile, []byte(policy), 0o600); err != nil {
 		return nil, err
 	}
