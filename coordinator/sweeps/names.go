@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode"
 
+	"golang.org/x/text/unicode/norm"
+
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
@@ -33,9 +35,10 @@ func rowNameProblem(name string) string {
 	return ""
 }
 
-// rowName joins the labels of a row. A name that is too long ends with a hash of all of it.
+// rowName joins the labels of a row. Names that look the same are the same, whichever program has saved them. A name
+// that is too long ends with a hash of all of it.
 func rowName(labels []string) string {
-	name := strings.Join(labels, "_")
+	name := norm.NFC.String(strings.Join(strings.Fields(strings.Join(labels, "_")), " "))
 	if len(name) > state.MaxRowName {
 		return withHash(command.Clip(name, state.MaxRowName-9), name)
 	}
@@ -78,6 +81,7 @@ func safeLabel(text string) string {
 	if text == "" {
 		return "default"
 	}
+	text = norm.NFC.String(text)
 	isLossy := strings.Trim(text, ".") == ""
 	label := strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("._+-,=", r) {

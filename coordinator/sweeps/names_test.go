@@ -33,3 +33,9 @@ func TestNamesCanBeFolders(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesThatLookTheSame(t *testing.T) {
+	if got, want := rowName([]string{"Mira\u00a0e\u0301", safeLabel("e\u0301")}), "Mira é_é"; got != want {
+		t.Errorf("got %+q, want %+q", got, want)
+	}
+}
