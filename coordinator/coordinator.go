@@ -88,6 +88,7 @@ type Server struct {
 	jobs        *jobs.Service
 	sweeps      *sweeps.Service
 	changes     scheduler.Changes
+	chains      jobs.Chains
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
 	Provenance  *provenance.Service // exported for its tests
@@ -274,7 +275,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.jobs = jobs.New(jobs.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
-		WallClock: s.cfg.WallClock, Version: s.cfg.Version,
+		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains,
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
 		},

@@ -127,6 +127,7 @@ func leaderStarted(node string) func(term uint64, now time.Time) []byte {
 func (s *Server) publish(events []state.Event) {
 	events = s.takeFileEvents(events)
 	s.changes.Add(events)
+	s.chains.Add(events)
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site}

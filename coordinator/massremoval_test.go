@@ -17,7 +17,7 @@ import (
 	"consort/shared/userapi"
 )
 
-var soak = flag.Bool("soak", false, "remove 100,000 jobs, and check how long other requests take")
+var soak = flag.Bool("soak", false, "gather 10,000 rows; remove 100,000 jobs, and check how long other requests take")
 
 // TestMassRemoval deletes many jobs, or lets them expire, while 16 clients create and read others. Only the full test
 // checks their times, because the short one shares the machine with other tests.

@@ -169,6 +169,8 @@ const (
 	Input_JOB        Input_Source = 1 // a result of an earlier job
 	Input_URL        Input_Source = 2
 	Input_PARAMETERS Input_Source = 3 // parameter values that are too large for a command, not a file of the user
+	Input_AWAITED    Input_Source = 4 // from_result of from_job or of a sweep, until ResolveJob gives the files; from level 6
+	Input_GATHERED   Input_Source = 5 // a folder with a result of each row of a sweep; from level 6
 )
 
 // Enum value maps for Input_Source.
@@ -178,12 +180,16 @@ var (
 		1: "JOB",
 		2: "URL",
 		3: "PARAMETERS",
+		4: "AWAITED",
+		5: "GATHERED",
 	}
 	Input_Source_value = map[string]int32{
 		"UPLOAD":     0,
 		"JOB":        1,
 		"URL":        2,
 		"PARAMETERS": 3,
+		"AWAITED":    4,
+		"GATHERED":   5,
 	}
 )
 
@@ -257,7 +263,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67, 0}
 }
 
 type Value_Type int32
@@ -309,7 +315,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -387,6 +393,8 @@ type Command struct {
 	//	*Command_DeleteDraft
 	//	*Command_FreeAlias
 	//	*Command_GrantSites
+	//	*Command_ResolveJob
+	//	*Command_GatherRows
 	//	*Command_HoldSweepFiles
 	//	*Command_SaveSweep
 	//	*Command_ChangeSweep
@@ -992,6 +1000,24 @@ func (x *Command) GetGrantSites() *GrantSites {
 	return nil
 }
 
+func (x *Command) GetResolveJob() *ResolveJob {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ResolveJob); ok {
+			return x.ResolveJob
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGatherRows() *GatherRows {
+	if x != nil {
+		if x, ok := x.Body.(*Command_GatherRows); ok {
+			return x.GatherRows
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetHoldSweepFiles() *HoldSweepFiles {
 	if x != nil {
 		if x, ok := x.Body.(*Command_HoldSweepFiles); ok {
@@ -1282,6 +1308,14 @@ type Command_GrantSites struct {
 	GrantSites *GrantSites `protobuf:"bytes,143,opt,name=grant_sites,json=grantSites,proto3,oneof"`
 }
 
+type Command_ResolveJob struct {
+	ResolveJob *ResolveJob `protobuf:"bytes,150,opt,name=resolve_job,json=resolveJob,proto3,oneof"` // these from level 6
+}
+
+type Command_GatherRows struct {
+	GatherRows *GatherRows `protobuf:"bytes,151,opt,name=gather_rows,json=gatherRows,proto3,oneof"`
+}
+
 type Command_HoldSweepFiles struct {
 	HoldSweepFiles *HoldSweepFiles `protobuf:"bytes,170,opt,name=hold_sweep_files,json=holdSweepFiles,proto3,oneof"` // these from level 6
 }
@@ -1421,6 +1455,10 @@ func (*Command_DeleteDraft) isCommand_Body() {}
 func (*Command_FreeAlias) isCommand_Body() {}
 
 func (*Command_GrantSites) isCommand_Body() {}
+
+func (*Command_ResolveJob) isCommand_Body() {}
+
+func (*Command_GatherRows) isCommand_Body() {}
 
 func (*Command_HoldSweepFiles) isCommand_Body() {}
 
@@ -2716,6 +2754,7 @@ type Input struct {
 	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`         // an earlier job that had the same file as input, if the user named that
 	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                          // sha256 is that of a list of files, and size their sum; from level 4
 	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                           // the code sees file_name, so another name is another request; from level 4
+	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                   // the sweep from whose rows the files come; from level 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2841,6 +2880,261 @@ func (x *Input) GetNamed() bool {
 	return false
 }
 
+func (x *Input) GetGathering() *Gathering {
+	if x != nil {
+		return x.Gathering
+	}
+	return nil
+}
+
+// Gathering describes an input that takes a result of all rows of a sweep.
+type Gathering struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sweep         string                 `protobuf:"bytes,1,opt,name=sweep,proto3" json:"sweep,omitempty"`      // its id
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`        // of the sweep, for messages
+	Result        string                 `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`    // also with the path in a collection
+	Partial       bool                   `protobuf:"varint,4,opt,name=partial,proto3" json:"partial,omitempty"` // rows may be missing
+	Missing       string                 `protobuf:"bytes,5,opt,name=missing,proto3" json:"missing,omitempty"`  // which rows are missing, for users; only in the first file
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gathering) Reset() {
+	*x = Gathering{}
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gathering) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gathering) ProtoMessage() {}
+
+func (x *Gathering) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gathering.ProtoReflect.Descriptor instead.
+func (*Gathering) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Gathering) GetSweep() string {
+	if x != nil {
+		return x.Sweep
+	}
+	return ""
+}
+
+func (x *Gathering) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Gathering) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *Gathering) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *Gathering) GetMissing() string {
+	if x != nil {
+		return x.Missing
+	}
+	return ""
+}
+
+// ResolveJob changes a job that waits for its inputs. With a failure, it ends. If some inputs are still AWAITED, it
+// goes on waiting. Otherwise it joins the queue.
+type ResolveJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	ReadVersion   uint64                 `protobuf:"varint,2,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"` // CHANGED if the job has another one
+	Inputs        []*Input               `protobuf:"bytes,3,rep,name=inputs,proto3" json:"inputs,omitempty"`                               // all of them
+	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                               // why it still waits
+	Failure       string                 `protobuf:"bytes,5,opt,name=failure,proto3" json:"failure,omitempty"`
+	FailedBy      string                 `protobuf:"bytes,6,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // as in CreateJob
+	ReuseOf       string                 `protobuf:"bytes,7,opt,name=reuse_of,json=reuseOf,proto3" json:"reuse_of,omitempty"`    // as in CreateJob
+	ReadUs        int64                  `protobuf:"varint,8,opt,name=read_us,json=readUs,proto3" json:"read_us,omitempty"`      // time of the last command that the leader had seen when it decided
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveJob) Reset() {
+	*x = ResolveJob{}
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveJob) ProtoMessage() {}
+
+func (x *ResolveJob) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveJob.ProtoReflect.Descriptor instead.
+func (*ResolveJob) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ResolveJob) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ResolveJob) GetReadVersion() uint64 {
+	if x != nil {
+		return x.ReadVersion
+	}
+	return 0
+}
+
+func (x *ResolveJob) GetInputs() []*Input {
+	if x != nil {
+		return x.Inputs
+	}
+	return nil
+}
+
+func (x *ResolveJob) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ResolveJob) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *ResolveJob) GetFailedBy() string {
+	if x != nil {
+		return x.FailedBy
+	}
+	return ""
+}
+
+func (x *ResolveJob) GetReuseOf() string {
+	if x != nil {
+		return x.ReuseOf
+	}
+	return ""
+}
+
+func (x *ResolveJob) GetReadUs() int64 {
+	if x != nil {
+		return x.ReadUs
+	}
+	return 0
+}
+
+// GatherRows stores, for provenance, which results are in the GATHERED inputs of a job that waits.
+type GatherRows struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Clear         bool                   `protobuf:"varint,2,opt,name=clear,proto3" json:"clear,omitempty"`    // remove what was stored before; repeated until the result is done
+	Part          uint32                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`      // from 0; CHANGED if it is stored already
+	Results       []*Input               `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"` // at most 100, of source JOB; upload is that of their input
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GatherRows) Reset() {
+	*x = GatherRows{}
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GatherRows) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GatherRows) ProtoMessage() {}
+
+func (x *GatherRows) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GatherRows.ProtoReflect.Descriptor instead.
+func (*GatherRows) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GatherRows) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *GatherRows) GetClear() bool {
+	if x != nil {
+		return x.Clear
+	}
+	return false
+}
+
+func (x *GatherRows) GetPart() uint32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *GatherRows) GetResults() []*Input {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 // Folder describes an input that is a folder or a collection. Package filelist has the form of its list.
 type Folder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2854,7 +3148,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +3160,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +3173,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Folder) GetListSize() int64 {
@@ -2924,7 +3218,7 @@ type HoldFolder struct {
 
 func (x *HoldFolder) Reset() {
 	*x = HoldFolder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3230,7 @@ func (x *HoldFolder) String() string {
 func (*HoldFolder) ProtoMessage() {}
 
 func (x *HoldFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3243,7 @@ func (x *HoldFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldFolder.ProtoReflect.Descriptor instead.
 func (*HoldFolder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HoldFolder) GetSha256() string {
@@ -3004,7 +3298,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3310,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3323,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -3100,7 +3394,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3112,7 +3406,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3125,7 +3419,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -3160,7 +3454,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3466,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3479,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -3229,17 +3523,19 @@ type CreateJob struct {
 	SiteChoice          *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
 	CoordinatorVersion  string                 `protobuf:"bytes,63,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that received the request; from level 3
 	// These are from level 6.
-	Row           *RowOfSweep `protobuf:"bytes,170,opt,name=row,proto3" json:"row,omitempty"`                           // only in StartRows
-	Replaces      string      `protobuf:"bytes,171,opt,name=replaces,proto3" json:"replaces,omitempty"`                 // an ended job of the same owner; the new job takes its place, also in a sweep
-	Failure       string      `protobuf:"bytes,172,opt,name=failure,proto3" json:"failure,omitempty"`                   // the job cannot run, and is created in ERROR with this message
-	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // with failure: the job or sweep whose failure is the only cause
+	ReuseLater    bool        `protobuf:"varint,150,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`          // when its awaited inputs are there, it reuses results if it can
+	AbortReplaced bool        `protobuf:"varint,151,opt,name=abort_replaced,json=abortReplaced,proto3" json:"abort_replaced,omitempty"` // with replaces: that job is aborted if it has not ended
+	Row           *RowOfSweep `protobuf:"bytes,170,opt,name=row,proto3" json:"row,omitempty"`                                           // only in StartRows
+	Replaces      string      `protobuf:"bytes,171,opt,name=replaces,proto3" json:"replaces,omitempty"`                                 // an ended job of the same owner; the new job takes its place, also in a sweep
+	Failure       string      `protobuf:"bytes,172,opt,name=failure,proto3" json:"failure,omitempty"`                                   // the job cannot run, and is created in ERROR with this message
+	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`                 // with failure: the job or sweep whose failure is the only cause
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3547,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3560,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CreateJob) GetId() string {
@@ -3414,6 +3710,20 @@ func (x *CreateJob) GetCoordinatorVersion() string {
 	return ""
 }
 
+func (x *CreateJob) GetReuseLater() bool {
+	if x != nil {
+		return x.ReuseLater
+	}
+	return false
+}
+
+func (x *CreateJob) GetAbortReplaced() bool {
+	if x != nil {
+		return x.AbortReplaced
+	}
+	return false
+}
+
 func (x *CreateJob) GetRow() *RowOfSweep {
 	if x != nil {
 		return x.Row
@@ -3464,7 +3774,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3786,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3799,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -3587,7 +3897,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3909,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3922,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RunJob) GetId() string {
@@ -3635,7 +3945,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3647,7 +3957,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3660,7 +3970,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AbortJob) GetId() string {
@@ -3694,7 +4004,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +4016,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +4029,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -3741,7 +4051,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3753,7 +4063,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3766,7 +4076,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -3795,7 +4105,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +4117,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +4130,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Purge) GetIds() []string {
@@ -3852,7 +4162,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3864,7 +4174,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3877,7 +4187,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -3919,7 +4229,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4241,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4254,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Lease) GetJob() string {
@@ -3976,7 +4286,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4298,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4311,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -4051,7 +4361,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4063,7 +4373,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4076,7 +4386,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -4113,7 +4423,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4435,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4448,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LogFile) GetName() string {
@@ -4186,7 +4496,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4508,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4521,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -4282,7 +4592,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4294,7 +4604,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4307,7 +4617,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -4342,7 +4652,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4354,7 +4664,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4367,7 +4677,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Software) GetName() string {
@@ -4396,7 +4706,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4718,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4731,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Config) GetName() string {
@@ -4473,7 +4783,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4485,7 +4795,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4498,7 +4808,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -4648,7 +4958,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4970,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4983,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -4725,7 +5035,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +5047,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +5060,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *File) GetOutput() string {
@@ -4802,7 +5112,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4814,7 +5124,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4827,7 +5137,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -4882,7 +5192,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4894,7 +5204,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4907,7 +5217,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Output) GetId() string {
@@ -4982,7 +5292,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4994,7 +5304,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5007,7 +5317,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Commit) GetJob() string {
@@ -5074,7 +5384,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5086,7 +5396,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5099,7 +5409,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -5186,7 +5496,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5508,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5521,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -5264,7 +5574,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5586,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5599,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -5348,7 +5658,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5670,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5683,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AddSite) GetName() string {
@@ -5416,7 +5726,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5738,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5751,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -5475,7 +5785,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5487,7 +5797,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5500,7 +5810,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -5521,7 +5831,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5533,7 +5843,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5546,7 +5856,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -5574,7 +5884,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5586,7 +5896,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +5909,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -5632,7 +5942,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5644,7 +5954,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5657,7 +5967,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Retract) GetEntity() string {
@@ -5698,7 +6008,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5710,7 +6020,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5723,7 +6033,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -5743,7 +6053,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5755,7 +6065,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5768,7 +6078,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Names) GetNames() []string {
@@ -5797,7 +6107,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5809,7 +6119,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5822,7 +6132,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SaveUser) GetName() string {
@@ -5907,7 +6217,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6229,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6242,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -6006,7 +6316,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6018,7 +6328,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6031,7 +6341,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -6095,7 +6405,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6417,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6430,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AddToken) GetId() string {
@@ -6197,7 +6507,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6209,7 +6519,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6222,7 +6532,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -6252,7 +6562,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6574,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6587,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -6321,7 +6631,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6333,7 +6643,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6346,7 +6656,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -6388,7 +6698,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6400,7 +6710,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6413,7 +6723,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -6442,7 +6752,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6764,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6777,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -6504,7 +6814,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6826,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6839,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -6576,7 +6886,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6898,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6911,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StartSession) GetId() string {
@@ -6664,7 +6974,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6676,7 +6986,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6689,7 +6999,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -6717,7 +7027,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6729,7 +7039,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6742,7 +7052,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -6764,7 +7074,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6776,7 +7086,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6789,7 +7099,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -6824,7 +7134,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +7146,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6849,7 +7159,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Notice) GetJob() string {
@@ -6879,7 +7189,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6891,7 +7201,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6904,7 +7214,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -6942,7 +7252,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7264,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7277,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7018,7 +7328,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7030,7 +7340,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7043,7 +7353,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7085,7 +7395,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7097,7 +7407,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7110,7 +7420,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7142,7 +7452,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7154,7 +7464,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7167,7 +7477,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -7216,7 +7526,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7228,7 +7538,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7241,7 +7551,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PutFirst) GetId() string {
@@ -7271,7 +7581,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7283,7 +7593,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7296,7 +7606,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Value) GetName() string {
@@ -7341,7 +7651,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7353,7 +7663,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7366,7 +7676,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -7414,7 +7724,7 @@ type SaveSweep struct {
 	Secrets          []*Parameter           `protobuf:"bytes,11,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	Notify           string                 `protobuf:"bytes,12,opt,name=notify,proto3" json:"notify,omitempty"`
 	RetentionSeconds int64                  `protobuf:"varint,13,opt,name=retention_seconds,json=retentionSeconds,proto3" json:"retention_seconds,omitempty"` // for how long after its end its files are kept; 0: for ever
-	Varies           string                 `protobuf:"bytes,14,opt,name=varies,proto3" json:"varies,omitempty"`                                              // for lists, such as "image × e_min"
+	Varies           string                 `protobuf:"bytes,14,opt,name=varies,proto3" json:"varies,omitempty"`                                              // for lists, such as "image, e_min"
 	DestructionUs    *int64                 `protobuf:"varint,15,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"`    // as in ChangeSweep
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -7422,7 +7732,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7434,7 +7744,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7447,7 +7757,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -7571,7 +7881,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7583,7 +7893,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7596,7 +7906,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -7658,7 +7968,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7670,7 +7980,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7683,7 +7993,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PassSweep) GetId() string {
@@ -7707,7 +8017,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +8029,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +8042,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ResetRows) GetId() string {
@@ -7775,7 +8085,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7787,7 +8097,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7800,7 +8110,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StartRows) GetId() string {
@@ -7836,7 +8146,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7848,7 +8158,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7861,7 +8171,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -7896,7 +8206,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7908,7 +8218,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7921,7 +8231,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -7956,7 +8266,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7968,7 +8278,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7981,7 +8291,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -8009,7 +8319,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xa5#\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xad$\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -8094,7 +8404,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"free_alias\x18\x8e\x01 \x01(\v2\x1d.consort.command.v1.FreeAliasH\x00R\tfreeAlias\x12B\n" +
 	"\vgrant_sites\x18\x8f\x01 \x01(\v2\x1e.consort.command.v1.GrantSitesH\x00R\n" +
-	"grantSites\x12O\n" +
+	"grantSites\x12B\n" +
+	"\vresolve_job\x18\x96\x01 \x01(\v2\x1e.consort.command.v1.ResolveJobH\x00R\n" +
+	"resolveJob\x12B\n" +
+	"\vgather_rows\x18\x97\x01 \x01(\v2\x1e.consort.command.v1.GatherRowsH\x00R\n" +
+	"gatherRows\x12O\n" +
 	"\x10hold_sweep_files\x18\xaa\x01 \x01(\v2\".consort.command.v1.HoldSweepFilesH\x00R\x0eholdSweepFiles\x12?\n" +
 	"\n" +
 	"save_sweep\x18\xab\x01 \x01(\v2\x1d.consort.command.v1.SaveSweepH\x00R\tsaveSweep\x12E\n" +
@@ -8234,7 +8548,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xc4\x03\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\x9d\x04\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -8250,14 +8564,39 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	" \x01(\tR\x06upload\x12\x19\n" +
 	"\binput_of\x18( \x01(\tR\ainputOf\x122\n" +
 	"\x06folder\x18) \x01(\v2\x1a.consort.command.v1.FolderR\x06folder\x12\x14\n" +
-	"\x05named\x18* \x01(\bR\x05named\"6\n" +
+	"\x05named\x18* \x01(\bR\x05named\x12<\n" +
+	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\"Q\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +
 	"\x03JOB\x10\x01\x12\a\n" +
 	"\x03URL\x10\x02\x12\x0e\n" +
 	"\n" +
-	"PARAMETERS\x10\x03\"t\n" +
+	"PARAMETERS\x10\x03\x12\v\n" +
+	"\aAWAITED\x10\x04\x12\f\n" +
+	"\bGATHERED\x10\x05\"\x81\x01\n" +
+	"\tGathering\x12\x14\n" +
+	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06result\x18\x03 \x01(\tR\x06result\x12\x18\n" +
+	"\apartial\x18\x04 \x01(\bR\apartial\x12\x18\n" +
+	"\amissing\x18\x05 \x01(\tR\amissing\"\xf5\x01\n" +
+	"\n" +
+	"ResolveJob\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
+	"\fread_version\x18\x02 \x01(\x04R\vreadVersion\x121\n" +
+	"\x06inputs\x18\x03 \x03(\v2\x19.consort.command.v1.InputR\x06inputs\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x18\n" +
+	"\afailure\x18\x05 \x01(\tR\afailure\x12\x1b\n" +
+	"\tfailed_by\x18\x06 \x01(\tR\bfailedBy\x12\x19\n" +
+	"\breuse_of\x18\a \x01(\tR\areuseOf\x12\x17\n" +
+	"\aread_us\x18\b \x01(\x03R\x06readUs\"{\n" +
+	"\n" +
+	"GatherRows\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05clear\x18\x02 \x01(\bR\x05clear\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\rR\x04part\x123\n" +
+	"\aresults\x18\x04 \x03(\v2\x19.consort.command.v1.InputR\aresults\"t\n" +
 	"\x06Folder\x12\x1b\n" +
 	"\tlist_size\x18\x01 \x01(\x03R\blistSize\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x14\n" +
@@ -8286,7 +8625,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xbc\a\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x86\b\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -8314,7 +8653,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bpriority\x18= \x01(\x11R\bpriority\x12?\n" +
 	"\vsite_choice\x18> \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12/\n" +
-	"\x13coordinator_version\x18? \x01(\tR\x12coordinatorVersion\x121\n" +
+	"\x13coordinator_version\x18? \x01(\tR\x12coordinatorVersion\x12 \n" +
+	"\vreuse_later\x18\x96\x01 \x01(\bR\n" +
+	"reuseLater\x12&\n" +
+	"\x0eabort_replaced\x18\x97\x01 \x01(\bR\rabortReplaced\x121\n" +
 	"\x03row\x18\xaa\x01 \x01(\v2\x1e.consort.command.v1.RowOfSweepR\x03row\x12\x1b\n" +
 	"\breplaces\x18\xab\x01 \x01(\tR\breplaces\x12\x19\n" +
 	"\afailure\x18\xac\x01 \x01(\tR\afailure\x12\x1c\n" +
@@ -8742,7 +9084,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
@@ -8770,75 +9112,78 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Migrate)(nil),                 // 23: consort.command.v1.Migrate
 	(*Parameter)(nil),               // 24: consort.command.v1.Parameter
 	(*Input)(nil),                   // 25: consort.command.v1.Input
-	(*Folder)(nil),                  // 26: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 27: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 28: consort.command.v1.Resources
-	(*Retry)(nil),                   // 29: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 30: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 31: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 32: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 33: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 34: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 35: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 36: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 37: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 38: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 39: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 40: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 41: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 42: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 43: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 44: consort.command.v1.Fragment
-	(*Software)(nil),                // 45: consort.command.v1.Software
-	(*Config)(nil),                  // 46: consort.command.v1.Config
-	(*Facts)(nil),                   // 47: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 48: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 49: consort.command.v1.File
-	(*StageManifest)(nil),           // 50: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 51: consort.command.v1.Output
-	(*Commit)(nil),                  // 52: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 53: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 54: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 55: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 56: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 57: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 58: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 59: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 60: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 61: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 62: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 63: consort.command.v1.Names
-	(*SaveUser)(nil),                // 64: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 65: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 66: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 67: consort.command.v1.AddToken
-	(*RevokeToken)(nil),             // 68: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 69: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 70: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 71: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 72: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 73: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 74: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 75: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 76: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 77: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 78: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 79: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 80: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 81: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 82: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 83: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 84: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 85: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 86: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 87: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 88: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 89: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 90: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 91: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 92: consort.command.v1.RowOfSweep
-	(*ResetRows_Row)(nil),           // 93: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 94: consort.command.v1.RowOfSweep.Source
+	(*Gathering)(nil),               // 26: consort.command.v1.Gathering
+	(*ResolveJob)(nil),              // 27: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),              // 28: consort.command.v1.GatherRows
+	(*Folder)(nil),                  // 29: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 30: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 31: consort.command.v1.Resources
+	(*Retry)(nil),                   // 32: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 33: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 34: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 35: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 36: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 37: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 38: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 39: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 40: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 41: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 42: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 43: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 44: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 45: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 46: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 47: consort.command.v1.Fragment
+	(*Software)(nil),                // 48: consort.command.v1.Software
+	(*Config)(nil),                  // 49: consort.command.v1.Config
+	(*Facts)(nil),                   // 50: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 51: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 52: consort.command.v1.File
+	(*StageManifest)(nil),           // 53: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 54: consort.command.v1.Output
+	(*Commit)(nil),                  // 55: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 56: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 57: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 58: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 59: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 60: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 61: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 62: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 63: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 64: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 65: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 66: consort.command.v1.Names
+	(*SaveUser)(nil),                // 67: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 68: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 69: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 70: consort.command.v1.AddToken
+	(*RevokeToken)(nil),             // 71: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 72: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 73: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 74: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 75: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 76: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 77: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 78: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 79: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 80: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 81: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 82: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 83: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 84: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 85: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 86: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 87: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 88: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 89: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 90: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 91: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 92: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 93: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 94: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 95: consort.command.v1.RowOfSweep
+	(*ResetRows_Row)(nil),           // 96: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 97: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	7,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -8853,113 +9198,118 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	15,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
 	18,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
 	19,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	31,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	32,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	33,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	34,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	35,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	36,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	37,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	38,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	48,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	50,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	52,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	53,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	55,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	40,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	56,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	57,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	58,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	59,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	60,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	27,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	61,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	62,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	64,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	65,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	66,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	67,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	68,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	69,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	73,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	74,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	75,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	72,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	80,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	81,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	82,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	70,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	71,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	76,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	77,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	79,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	83,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	84,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	34,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	35,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	36,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	37,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	38,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	39,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	40,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	41,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	51,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	53,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	55,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	56,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	58,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	43,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	59,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	60,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	61,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	62,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	63,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	30,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	64,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	65,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	67,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	68,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	69,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	70,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	71,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	72,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	76,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	77,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	78,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	75,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	83,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	84,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	85,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	73,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	74,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	79,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	80,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	82,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	86,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	87,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	23,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	20,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	21,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	22,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	86,  // 58: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	87,  // 59: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	88,  // 60: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	89,  // 61: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	90,  // 62: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	91,  // 63: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	0,   // 64: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	9,   // 65: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	17,  // 66: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	24,  // 67: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,   // 68: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,   // 69: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	26,  // 70: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	49,  // 71: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	24,  // 72: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	25,  // 73: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 74: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	29,  // 75: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	30,  // 76: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	92,  // 77: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	24,  // 78: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	25,  // 79: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	28,  // 80: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	30,  // 81: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	39,  // 82: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	41,  // 83: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	42,  // 84: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	43,  // 85: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	45,  // 86: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	46,  // 87: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	47,  // 88: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	49,  // 89: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	54,  // 90: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	47,  // 91: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	44,  // 92: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	47,  // 93: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	44,  // 94: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	54,  // 95: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	51,  // 96: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	85,  // 97: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	47,  // 98: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	44,  // 99: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	54,  // 100: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	63,  // 101: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	63,  // 102: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 103: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	78,  // 104: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 105: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 106: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	49,  // 107: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	49,  // 108: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	24,  // 109: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	80,  // 110: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	93,  // 111: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	31,  // 112: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	94,  // 113: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	114, // [114:114] is the sub-list for method output_type
-	114, // [114:114] is the sub-list for method input_type
-	114, // [114:114] is the sub-list for extension type_name
-	114, // [114:114] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	27,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	28,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	89,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	90,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	91,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	92,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	93,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	94,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	0,   // 66: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	9,   // 67: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	17,  // 68: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	24,  // 69: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,   // 70: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,   // 71: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	29,  // 72: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	26,  // 73: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	25,  // 74: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	25,  // 75: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	52,  // 76: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	24,  // 77: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	25,  // 78: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	31,  // 79: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	32,  // 80: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	33,  // 81: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	95,  // 82: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	24,  // 83: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	25,  // 84: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	31,  // 85: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	33,  // 86: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	42,  // 87: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	44,  // 88: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	45,  // 89: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	46,  // 90: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	48,  // 91: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	49,  // 92: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	50,  // 93: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	52,  // 94: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	57,  // 95: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	50,  // 96: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	47,  // 97: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	50,  // 98: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	47,  // 99: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	57,  // 100: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	54,  // 101: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	88,  // 102: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	50,  // 103: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	47,  // 104: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	57,  // 105: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	66,  // 106: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	66,  // 107: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,   // 108: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	81,  // 109: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,   // 110: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	4,   // 111: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	52,  // 112: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	52,  // 113: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	24,  // 114: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	83,  // 115: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	96,  // 116: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	34,  // 117: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	97,  // 118: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	119, // [119:119] is the sub-list for method output_type
+	119, // [119:119] is the sub-list for method input_type
+	119, // [119:119] is the sub-list for extension type_name
+	119, // [119:119] is the sub-list for extension extendee
+	0,   // [0:119] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -9026,6 +9376,8 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteDraft)(nil),
 		(*Command_FreeAlias)(nil),
 		(*Command_GrantSites)(nil),
+		(*Command_ResolveJob)(nil),
+		(*Command_GatherRows)(nil),
 		(*Command_HoldSweepFiles)(nil),
 		(*Command_SaveSweep)(nil),
 		(*Command_ChangeSweep)(nil),
@@ -9033,19 +9385,19 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_ResetRows)(nil),
 		(*Command_StartRows)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[27].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[42].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[59].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[61].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[82].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[30].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[45].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[62].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[64].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[85].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[86].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   90,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+
 	"consort/shared/filelist"
 	"consort/shared/ids"
 )
@@ -18,6 +20,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetCreateJob().GetParameters())
 	files = addInputs(files, c.GetUpdateJob().GetSetInputs())
 	files = addFiles(files, c.GetUpdateJob().GetSetParameters())
+	files = addInputs(files, c.GetResolveJob().GetInputs())
 	files = addFiles(files, c.GetStageManifest().GetFiles())
 	files = addFiles(files, c.GetHoldFolder().GetFiles())
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
@@ -40,6 +43,18 @@ func (in *Input) StoredSize() int64 {
 		return in.Folder.ListSize
 	}
 	return in.GetSize()
+}
+
+// IsAwaited reports whether a job must wait for the files of the input.
+func (in *Input) IsAwaited() bool { return in.GetSource() == Input_AWAITED }
+
+// Awaits returns the id of the job or sweep that an input waits for. It is empty for other inputs, and for a copy of
+// the gathered input of an earlier job, which waits only for the leader.
+func (in *Input) Awaits() string {
+	if !in.IsAwaited() || in.InputOf != "" {
+		return ""
+	}
+	return cmp.Or(in.FromJob, in.Gathering.GetSweep())
 }
 
 func addInputs(files []StoredFile, inputs []*Input) []StoredFile {

@@ -31,7 +31,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.usesSweeps(), c.usesValues():
+	case c.usesSweeps(), c.usesValues(), c.usesChains():
 		return LevelSweeps
 	case c.GetPublishDefinition().GetExactNumbers(), c.usesSeveralProviders(), c.usesDefinitionRights():
 		return LevelRights
@@ -57,6 +57,15 @@ func (c *Command) usesSweeps() bool {
 	}
 	create := c.GetCreateJob()
 	return create.GetRow() != nil || create.GetReplaces()+create.GetFailure()+create.GetFailedBy() != ""
+}
+
+// usesChains reports whether a command is about a job that waits, or has waited, for other jobs.
+func (c *Command) usesChains() bool {
+	isNew := func(in *Input) bool { return in.GetSource() >= Input_AWAITED || in.GetGathering() != nil }
+	create := c.GetCreateJob()
+	return c.GetResolveJob() != nil || c.GetGatherRows() != nil || create.GetReuseLater() ||
+		create.GetAbortReplaced() ||
+		slices.ContainsFunc(create.GetInputs(), isNew) || slices.ContainsFunc(c.GetUpdateJob().GetSetInputs(), isNew)
 }
 
 // usesSeveralProviders reports whether a command connects a user with OpenID Connect in a way of LevelRights.

@@ -48,10 +48,12 @@ func (j *Job) inputViews() []userapi.Input {
 		view := userapi.Input{
 			Name: in.Name, Source: "upload", FileName: in.FileName, SHA256: in.Sha256, Size: in.Size,
 			ContentType: in.ContentType, FromJob: in.FromJob, FromResult: in.FromResult,
-			Folder: in.Folder != nil, Files: in.GetFolder().GetFiles(),
+			Folder: in.Folder != nil, Files: in.GetFolder().GetFiles(), Awaited: in.Awaits() != "",
 		}
 		switch {
-		case in.Source == command.Input_JOB:
+		case in.Gathering != nil && in.FromJob == "":
+			view.Source, view.FromSweep = "sweep", ReferenceOf(in)
+		case in.Source == command.Input_JOB, in.IsAwaited():
 			view.Source = "job"
 		case in.Source == command.Input_URL:
 			view.Source = "url"

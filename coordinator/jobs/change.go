@@ -147,6 +147,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err != nil {
 		return nil, err
 	}
+	r.For = id
 	checked, err := s.check(ctx, p, j.Definition, r, false)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -41,6 +42,12 @@ type Request struct {
 	Parameters map[string][]string // by name, in upper or lower case; also inputs in the form consort:<job>/<result>
 	Uploads    []Upload
 	setting.Values
+
+	// Late is for the job of a row, which is created long after its request. It waits also for a job or sweep that has
+	// failed or was replaced, so that it fails, or follows, like the jobs of earlier rows.
+	Late bool
+	// For is the id of the draft or sweep that the request changes. Its inputs must not wait for that.
+	For string
 }
 
 // CreateRequest asks for a new job.
@@ -101,7 +108,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 		return nil, err
 	}
 	var made *Created
-	if r.Reuse {
+	if r.Reuse && !body.ReuseLater {
 		made, err = s.reuse(ctx, p, r.Key, hash, body)
 	}
 	if made == nil && err == nil {
@@ -175,6 +182,7 @@ func (s *Service) prepare(
 		Run:                 r.Run,
 	}
 	setSettings(body, r.Values)
+	body.ReuseLater = r.Reuse && slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited)
 	if s.cfg.State.Level() >= command.LevelJobVersions {
 		body.CoordinatorVersion = s.cfg.Version
 	}
@@ -267,7 +275,7 @@ func (s *Service) check(
 		}
 	}
 	for _, in := range inputs {
-		files, err := s.inputFiles(ctx, p, d, in, r.Uploads, out.folders)
+		files, err := s.inputFiles(ctx, p, d, in, r, out.folders)
 		if found := problemsOf(err); found != nil {
 			problems = append(problems, found...)
 			continue
@@ -280,10 +288,8 @@ func (s *Service) check(
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
-	if len(out.inputs) > MaxUploads {
-		return nil, fmt.Errorf(
-			"%w: %d input files; at most %d are allowed", command.ErrTooLarge, len(out.inputs), MaxUploads,
-		)
+	if err := cmp.Or(checkInputCount(out.inputs), s.checkCycle(ctx, r.For, out.inputs)); err != nil {
+		return nil, err
 	}
 	return out, nil
 }

@@ -23,7 +23,7 @@ import (
 
 // inputFiles finds the files of an input. A reference to an earlier job can give several. Folders go into lists.
 func (s *Service) inputFiles(
-	ctx context.Context, p auth.Principal, d *definition.Definition, in definition.InputValue, uploads []Upload,
+	ctx context.Context, p auth.Principal, d *definition.Definition, in definition.InputValue, r Request,
 	lists folderLists,
 ) ([]*command.Input, error) {
 	declared := d.Input(in.Name)
@@ -32,37 +32,49 @@ func (s *Service) inputFiles(
 	}
 	var files []*command.Input
 	for _, ref := range in.References {
-		found, err := s.input(ctx, p, declared, ref, uploads, lists)
+		found, err := s.input(ctx, p, d, declared, ref, r, lists)
 		if err = cmp.Or(err, lists.check()); err != nil {
 			return nil, err
 		}
 		files = append(files, found...)
 	}
+	return files, checkFiles(d, declared, files)
+}
 
+// checkFiles checks the kind, sizes and number of the files of an input, and marks those whose names the code sees.
+func checkFiles(d *definition.Definition, declared *definition.Input, files []*command.Input) error {
 	count := 0
 	for _, f := range files {
 		if err := checkFolder(d, declared, f); err != nil {
-			return nil, err
+			return err
 		}
 		items, largest := itemsOf(declared, f)
 		if err := checkSize(declared, f.FileName, largest, declared.MaxSize); err != nil {
-			return nil, err
+			return err
 		}
 		count, f.Named = count+int(items), d.Format >= 2
 	}
-	if !declared.Multiplicity.Allows(count) {
-		return nil, invalidInput(declared.Name,
+	mayGrow := count < declared.Multiplicity.Min && slices.ContainsFunc(files, (*command.Input).IsAwaited)
+	if !declared.Multiplicity.Allows(count) && !mayGrow {
+		return invalidInput(declared.Name,
 			"given %d files; allowed: %s; name one as consort:<job>/<result or input>/<file>", count, declared.Multiplicity)
 	}
-	return files, nil
+	return nil
+}
+
+func checkInputCount(inputs []*command.Input) error {
+	if len(inputs) > MaxUploads {
+		return fmt.Errorf("%w: %d input files; at most %d are allowed", command.ErrTooLarge, len(inputs), MaxUploads)
+	}
+	return nil
 }
 
 // input finds the file of a reference. Without lists, a collection of an earlier job gives all its files.
 func (s *Service) input(
-	ctx context.Context, p auth.Principal, declared *definition.Input, ref definition.Reference, uploads []Upload,
-	lists folderLists,
+	ctx context.Context, p auth.Principal, d *definition.Definition, declared *definition.Input,
+	ref definition.Reference, r Request, lists folderLists,
 ) ([]*command.Input, error) {
-	name := declared.Name
+	name, uploads := declared.Name, r.Uploads
 	switch ref.Kind {
 	case definition.FromUpload:
 		i, err := strconv.Atoi(ref.Ref)
@@ -80,7 +92,10 @@ func (s *Service) input(
 		}
 		return []*command.Input{in}, nil
 	case definition.FromJob:
-		return s.jobInput(ctx, p, declared, ref, lists)
+		if ref.NamesSweep() {
+			return s.awaitSweep(ctx, p, d, declared, ref, r.Late)
+		}
+		return s.jobInput(ctx, p, d, declared, ref, r, lists)
 	case definition.FromURL:
 		return urlInput(name, ref.Ref)
 	}
@@ -104,7 +119,8 @@ func urlInput(name, text string) ([]*command.Input, error) {
 // jobInput finds the files of "consort:<job>/<name>": a result of an earlier job that p may read, or else an input of it.
 // With definition.InputPrefix, it is always an input.
 func (s *Service) jobInput(
-	ctx context.Context, p auth.Principal, declared *definition.Input, ref definition.Reference, lists folderLists,
+	ctx context.Context, p auth.Principal, d *definition.Definition, declared *definition.Input,
+	ref definition.Reference, r Request, lists folderLists,
 ) ([]*command.Input, error) {
 	job, name, member, ok := ref.JobResult()
 	if !ok {
@@ -119,7 +135,11 @@ func (s *Service) jobInput(
 		return nil, err
 	}
 	if in := j.Definition.Input(name); in != nil && (ref.NamesInput() || !j.isResult(name)) {
-		return reuseInput(declared, j, in.Name, member)
+		copies, err := reuseInput(declared, j, in.Name, member)
+		if err != nil {
+			return nil, err
+		}
+		return s.awaitAgain(ctx, p, d, copies, r, lists)
 	}
 	if ref.NamesInput() {
 		return nil, invalidInput(declared.Name, "job %s has no input %q", job, name)
@@ -127,7 +147,11 @@ func (s *Service) jobInput(
 	if err := checkSource(declared, definition.FromJob, ref.Ref); err != nil {
 		return nil, err
 	}
-	return s.resultInput(ctx, j, declared, name, strings.TrimSuffix(member, "/"), lists)
+	member = strings.TrimSuffix(member, "/")
+	if mustAwait(j.Job, r.Late) {
+		return s.awaitJob(j, declared, strings.TrimSuffix(name+"/"+member, "/"))
+	}
+	return s.resultInput(ctx, j, declared, name, member, lists)
 }
 
 // isResult reports whether a name is that of a result, also if the job has no results yet.
@@ -188,20 +212,26 @@ func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command
 	}
 	source := map[command.Input_Source]definition.Source{
 		command.Input_UPLOAD: definition.FromUpload, command.Input_JOB: definition.FromJob,
-		command.Input_URL: definition.FromURL,
+		command.Input_URL: definition.FromURL, command.Input_AWAITED: definition.FromJob,
+		command.Input_GATHERED: definition.FromJob,
 	}[old.Source]
 	if err := checkSource(declared, source, old.FileName); err != nil {
 		return nil, err
 	}
 	in := proto.CloneOf(old)
 	in.Name, in.InputOf = declared.Name, ""
-	if old.Source == command.Input_URL {
+	if old.Source == command.Input_URL || old.Awaits() != "" {
 		return in, nil
 	}
 	if uws.Phase(j.Phase) == uws.Archived {
 		return nil, invalidInput(declared.Name, "the files of job %s were destroyed", j.Id)
 	}
 	in.InputOf = j.Id
+	if old.IsAwaited() {
+		in.InputOf = old.InputOf
+	} else if old.Source == command.Input_GATHERED { // the leader copies which results it has
+		in.Source = command.Input_AWAITED
+	}
 	return in, nil
 }
 
@@ -212,6 +242,9 @@ func (s *Service) resultInput(
 	job, name := j.Id, declared.Name
 	out := j.Output(result)
 	switch {
+	case j.ReplacedBy != "" && (j.Results == nil || j.Incomplete):
+		return nil, invalidInput(name, "job %s did not complete, and job %s has taken its place; name that job", job,
+			j.ReplacedBy)
 	case j.Results == nil:
 		return nil, invalidInput(name, "job %s has no results (it is %s)", job, j.Phase)
 	case j.Incomplete:

@@ -1,5 +1,6 @@
 // Package jobs does what users ask for: it creates, reads, lists, changes, runs, aborts and deletes jobs, waits for
-// them, and opens their results and logs. It knows nothing of HTTP.
+// them, and opens their results and logs. On the leader, it starts the jobs that wait for other jobs. It knows nothing
+// of HTTP.
 //
 // Package attempts does what sites ask for, and package scheduler decides which site runs a job.
 package jobs
@@ -60,6 +61,7 @@ type Config struct {
 	Guard       *auth.Guard
 	Notices     Notices
 	Hub         *watch.Hub
+	Chains      *Chains // gets the events of the state
 	Logger      *slog.Logger
 	Version     string // of this program; it is stored with each new job
 	// WallClock is this node's clock, for ids. The times of a job are those of the leader.

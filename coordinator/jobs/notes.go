@@ -11,7 +11,7 @@ import (
 const hiddenNotes = "notes about inputs are not shown, because they can name files of a job that is not shared with you"
 
 // Notes returns what the site left out, renamed, cut or ended in the job's last attempt. Reused results have the notes
-// of the attempt that made them.
+// of the attempt that made them. Before them come the rows that a gathering job lacks.
 //
 // If the job has sources that its reader may not know, the notes about inputs are left out; see siteapi.InputNote.
 func (j *Job) Notes() []string {
@@ -20,6 +20,11 @@ func (j *Job) Notes() []string {
 		notes = j.Attempt.GetFacts().GetNotes()
 	}
 	notes = slices.Concat(notes, j.Results.GetValueNotes())
+	for _, in := range slices.Backward(j.Spec.GetInputs()) {
+		if missing := in.Gathering.GetMissing(); missing != "" {
+			notes = slices.Concat([]string{siteapi.InputNote + " " + in.Name + ": " + missing}, notes)
+		}
+	}
 	if len(j.Hidden.Inputs) == 0 && j.Hidden.ReusedFrom == "" || !slices.ContainsFunc(notes, isAboutInput) {
 		return notes
 	}

@@ -70,6 +70,9 @@ func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 		if n == 0 && isHidden(in) {
 			return nil, errHiddenInput
 		}
+		if n == 0 && in.Awaits() != "" {
+			return nil, fmt.Errorf("%w: the job has not got this input; it is %s", command.ErrNotFound, ReferenceOf(in))
+		}
 		if n == 0 && in.Folder != nil {
 			return s.openFolder(j, in)
 		}

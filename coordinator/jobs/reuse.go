@@ -67,10 +67,7 @@ func (s *Service) mayReadInputs(v *state.View, p auth.Principal, j *state.Job) (
 		return false, err
 	}
 	for _, in := range spec.Inputs {
-		if in.Source != command.Input_JOB {
-			continue
-		}
-		if readable, err := s.MayReadSource(v, p, j, in.FromJob); err != nil || !readable {
+		if readable, err := s.MayReadInput(v, p, j, in); err != nil || !readable {
 			return false, err
 		}
 	}

@@ -21,7 +21,24 @@ type Sources struct {
 var errHiddenInput = fmt.Errorf("%w: another job made this file, and that job is not shared with you", command.ErrNotFound)
 
 // isHidden reports whether an input of a Job was hidden from its reader.
-func isHidden(in *command.Input) bool { return in.Source == command.Input_JOB && in.FromJob == "" }
+func isHidden(in *command.Input) bool {
+	return (in.Source == command.Input_JOB || in.IsAwaited() && in.Gathering == nil) && in.FromJob == ""
+}
+
+// hiddenReason replaces a reason that names a source which the reader may not know.
+const hiddenReason = "an input comes from a job or sweep that is not shared with you"
+
+// MayReadInput reports whether p, who may read the job j, may also know one of its inputs.
+func (s *Service) MayReadInput(v *state.View, p auth.Principal, j *state.Job, in *command.Input) (bool, error) {
+	switch {
+	case in.FromJob != "":
+		return s.MayReadSource(v, p, j, in.FromJob)
+	case in.Gathering == nil || s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil:
+		return true, nil
+	}
+	sweep, err := v.Sweep(in.Gathering.Sweep)
+	return s.mayReadSweep(p, sweep), ignoreNotFound(err)
+}
 
 // MayReadSource reports whether p may know what a job j got from the job with the id source.
 func (s *Service) MayReadSource(v *state.View, p auth.Principal, j *state.Job, source string) (bool, error) {
@@ -55,16 +72,12 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 	reader := *j
 	reader.Job, reader.Spec, reader.Hidden.Inputs = proto.CloneOf(j.Job), proto.CloneOf(j.Spec), map[int]*command.Input{}
 	for i, in := range j.Spec.Inputs {
-		if in.Source != command.Input_JOB {
-			continue
-		}
-		readable, err := s.MayReadSource(v, p, j.Job, in.FromJob)
+		readable, err := s.MayReadInput(v, p, j.Job, in)
 		if err != nil {
 			return nil, err
 		}
 		if !readable {
-			reader.Hidden.Inputs[i] = in
-			reader.Spec.Inputs[i] = &command.Input{Name: in.Name, Source: in.Source}
+			reader.hideInput(i, in)
 		}
 	}
 	if j.ReusedFrom != "" {
@@ -76,5 +89,30 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 			reader.Job.ReusedFrom, reader.Hidden.ReusedFrom = "", j.ReusedFrom
 		}
 	}
+	for _, other := range []*string{&reader.Job.Replaces, &reader.Job.ReplacedBy} {
+		readable, err := s.MayReadSource(v, p, j.Job, *other)
+		if err != nil {
+			return nil, err
+		}
+		if !readable {
+			*other = ""
+		}
+	}
 	return &reader, nil
+}
+
+// hideInput leaves only the name of the i-th input.
+func (j *Job) hideInput(i int, in *command.Input) {
+	j.Hidden.Inputs[i] = in
+	j.Spec.Inputs[i], j.Spec.Asked = &command.Input{Name: in.Name, Source: command.Input_JOB}, nil
+	if !in.IsAwaited() {
+		return
+	}
+	j.Spec.Inputs[i].Source, j.Awaits, j.FailedBy = in.Source, nil, ""
+	if j.Waiting || j.Failure != nil {
+		j.Reason = hiddenReason
+	}
+	if j.Failure != nil {
+		j.Failure.Message = hiddenReason
+	}
 }

@@ -15,6 +15,7 @@ type jobInput struct {
 	local, role string // local is the local name of its entity
 	info        FileInfo
 	hidden      bool // the caller may not know the file; it has no info
+	isMember    bool // it is the result of a row, in an input that has gathered a sweep
 }
 
 // readableInputs is readInputs for a caller who may read the job.
@@ -71,7 +72,14 @@ func readInputs(v *state.View, job *state.Job) ([]jobInput, error) {
 	for _, x := range spec.Externals {
 		inputs = append(inputs, jobInput{local: x.Entity, role: x.Role, info: FileInfo{SHA256: x.Sha256}})
 	}
-	return inputs, nil
+
+	gathered, err := v.Gathered(job.Id, spec)
+	for _, in := range gathered {
+		inputs = append(inputs, jobInput{
+			local: inputEntity(in, in.Sha256), role: in.Name, info: inputInfo(in, in.Sha256, in.Size), isMember: true,
+		})
+	}
+	return inputs, err
 }
 
 // readFetchedFiles returns the files that an attempt fetched, by role. It is the committed attempt, or else the last
@@ -102,10 +110,10 @@ func readFetchedFiles(v *state.View, job *state.Job) (map[string][]*command.Tran
 
 // inputEntity returns the local name of the entity of an input.
 func inputEntity(in *command.Input, sha string) string {
-	switch in.Source {
-	case command.Input_JOB:
+	switch {
+	case in.FromJob != "":
 		return prov.ResultID(in.FromJob, in.FromResult).Local
-	case command.Input_URL:
+	case in.Source == command.Input_URL:
 		return prov.ExternalID(in.Url, sha).Local
 	}
 	return prov.UploadID(in.Upload).Local
@@ -115,6 +123,9 @@ func inputInfo(in *command.Input, sha string, size int64) FileInfo {
 	info := FileInfo{
 		SHA256: sha, Size: size, MediaType: in.ContentType, Name: in.FileName, Job: in.FromJob, Result: in.FromResult,
 		Upload: in.Upload, Collection: in.Folder != nil,
+	}
+	if in.FromJob != "" { // not that of the input which has gathered it
+		info.Upload = ""
 	}
 	if in.Url != "" {
 		info.URL = prov.PublicURL(in.Url)
@@ -139,7 +150,7 @@ type InputFile struct {
 }
 
 // Inputs lists the inputs of a job in their order within each role, with the content of URLs, once it is known, and
-// with retractions. The error is ErrNotFound.
+// with retractions. Of the results that it has gathered, only retracted ones follow. The error is ErrNotFound.
 func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]InputFile, error) {
 	var files []InputFile
 	err := s.view(ctx, func(v *state.View) error {
@@ -155,6 +166,9 @@ func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]In
 			return err
 		}
 		for _, in := range inputs {
+			if in.isMember && in.hidden {
+				continue
+			}
 			if in.hidden {
 				id := s.redactedID(p, node{fileNode, in.local}).String()
 				files = append(files, InputFile{Role: in.role, ID: id, Hidden: true})
@@ -162,6 +176,9 @@ func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]In
 			}
 			if in.info.Retracted, err = currentRetraction(v, in.local); err != nil {
 				return err
+			}
+			if in.isMember && in.info.Retracted == nil {
+				continue
 			}
 			files = append(files, InputFile{
 				Role: in.role, ID: node{fileNode, in.local}.qname().String(), FileInfo: in.info,

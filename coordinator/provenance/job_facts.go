@@ -1,6 +1,7 @@
 package provenance
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.Started, facts.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
 	facts.RunLimit = j.RunLimitSeconds
 	facts.Reason = j.Reason
-	facts.ReusedFrom = j.ReusedFrom
+	facts.ReusedFrom, facts.Replaces, facts.ReplacedBy = j.ReusedFrom, j.Replaces, j.ReplacedBy
 	if j.Failure != nil {
 		facts.Error = &prov.Failure{Class: j.Failure.Class, Message: j.Failure.Message}
 	}
@@ -134,6 +135,30 @@ func addInputs(facts *prov.Job, j *jobs.Job) {
 		}
 		facts.Inputs = append(facts.Inputs, input)
 	}
+}
+
+// addGathered adds the results of rows to the inputs that have gathered them, if the caller may know them.
+func (s *Service) addGathered(facts *prov.Job, v *state.View, stored *storedJob) error {
+	j := stored.job
+	gathered, err := v.Gathered(j.Id, j.Spec)
+	if err != nil {
+		return err
+	}
+	for _, in := range gathered {
+		isItsFolder := func(f prov.Input) bool { return f.Upload == in.Upload && f.Role == in.Name }
+		i := slices.IndexFunc(facts.Inputs, isItsFolder)
+		readable, err := s.cfg.Jobs.MayReadSource(v, stored.caller, j.Job, in.FromJob)
+		if err != nil {
+			return err
+		}
+		if readable && i >= 0 {
+			facts.Inputs[i].Gathered = append(facts.Inputs[i].Gathered, prov.Input{
+				Role: in.Name, SHA256: in.Sha256, Size: &in.Size, MediaType: in.ContentType, Job: in.FromJob,
+				Result: in.FromResult, Collection: in.Folder != nil,
+			})
+		}
+	}
+	return nil
 }
 
 // hideSources replaces what the caller may not know about other jobs by ids that reveal nothing.

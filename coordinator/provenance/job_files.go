@@ -51,8 +51,7 @@ func isCommitted(facts *prov.Job, epoch uint64) bool {
 
 // markDeletedInputs marks inputs that are results of a job which was deleted since.
 func markDeletedInputs(facts *prov.Job, v *state.View) error {
-	for i := range facts.Inputs {
-		in := &facts.Inputs[i]
+	for _, in := range facts.AllInputs() {
 		if in.Job == "" {
 			continue
 		}

@@ -89,6 +89,9 @@ func (s *Service) collectFacts(ctx context.Context, stored *storedJob, limits fa
 			return err
 		}
 		addConfigFiles(facts, d)
+		if err := s.addGathered(facts, v, stored); err != nil {
+			return err
+		}
 		if err := markDeletedInputs(facts, v); err != nil {
 			return err
 		}

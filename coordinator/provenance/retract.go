@@ -193,8 +193,7 @@ func addRetractions(facts *prov.Job, v *state.View) (err error) {
 			}
 		}
 	}
-	for i := range facts.Inputs {
-		in := &facts.Inputs[i]
+	for _, in := range facts.AllInputs() {
 		if in.Retracted, in.Withdrawn, err = retractionsOf(v, prov.InputID(in)); err != nil {
 			return err
 		}

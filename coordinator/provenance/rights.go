@@ -44,10 +44,25 @@ func (s *Service) mayRead(p auth.Principal, j *state.Job) bool {
 // with p, what other jobs made stays hidden.
 func (s *Service) mayReadInput(v *state.View, p auth.Principal, j *state.Job, local string) (bool, error) {
 	maker, _, made := makerOf(local)
-	if !made || maker == j.Id {
+	if made {
+		if maker == j.Id {
+			return true, nil
+		}
+		return s.cfg.Jobs.MayReadSource(v, p, j, maker)
+	}
+	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil {
 		return true, nil
 	}
-	return s.cfg.Jobs.MayReadSource(v, p, j, maker)
+	spec, err := v.Spec(j.Id)
+	for _, in := range spec.GetInputs() {
+		if in.Gathering != nil && inputEntity(in, in.Sha256) == local {
+			return s.cfg.Jobs.MayReadInput(v, p, j, in)
+		}
+	}
+	if errors.Is(err, state.ErrNotFound) {
+		return true, nil
+	}
+	return err == nil, err
 }
 
 // readableJob reads a job that exists and that p may read. Otherwise the error is ErrNotFound.

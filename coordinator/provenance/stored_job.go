@@ -39,6 +39,11 @@ func (j *storedJob) storedBytes() int64 {
 // graph does not list collections of more than maxMembers files.
 func (j *storedJob) estimateMemory(maxMembers int64) int64 {
 	size := jobMemory + textFactor*j.storedBytes()
+	for _, in := range j.job.Spec.GetInputs() {
+		if in.Gathering != nil {
+			size += 2 * fileMemory * min(in.GetFolder().GetFiles(), jobs.MaxGathered) // the file, and its use
+		}
+	}
 	if j.job.Results == nil {
 		return size
 	}

@@ -39,7 +39,7 @@ func (s *Scheduler) Explain(j *state.Job) string {
 
 // explainWait returns what a job waits for before a site gets it. It is empty if the job does not wait for that.
 func (s *Scheduler) explainWait(j *state.Job) string {
-	if uws.Phase(j.Phase) != uws.Queued || j.AttemptOpen {
+	if uws.Phase(j.Phase) != uws.Queued || j.AttemptOpen || j.Waiting {
 		return ""
 	}
 

@@ -132,7 +132,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, s.updateRun(v, j)
 	}
 	s.queue.EndRun(id, now)
-	if j == nil || j.Phase != uws.Queued || s.isDisabled(j.Owner) {
+	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isDisabled(j.Owner) {
 		s.queue.Remove(id)
 		return false, nil
 	}

@@ -259,6 +259,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.deleteGroup(body.DeleteGroup)
 	case *command.Command_ExpireAudit:
 		return t.expireAudit(body.ExpireAudit)
+	case *command.Command_ResolveJob:
+		return t.resolveJob(body.ResolveJob)
+	case *command.Command_GatherRows:
+		return t.gatherRows(body.GatherRows)
 	case *command.Command_HoldSweepFiles:
 		return t.holdSweepFiles(body.HoldSweepFiles)
 	case *command.Command_SaveSweep:

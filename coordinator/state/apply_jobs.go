@@ -51,7 +51,13 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		Label: c.Label, LabelWords: labelWords(c.Label), Phase: string(uws.Pending), CreatedUs: t.now,
 		MaxRunLimitSeconds: c.MaxRunLimitSeconds, MaxRetentionSeconds: c.MaxRetentionSeconds,
 		HasSecrets: hasSecrets(spec), InputWords: inputWords(spec.Inputs), InputBytes: inputBytes(spec.Inputs),
-		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasRightsLevel(),
+		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasRightsLevel(), ReuseLater: c.ReuseLater,
+	}
+	if c.Failure == "" {
+		j.Awaits = awaitedSources(spec.Inputs)
+	}
+	if old := t.job(c.Replaces); c.AbortReplaced && old != nil && !isFinal(old) {
+		t.abort(old, "job "+j.Id+" takes its place, because its inputs are made again", false)
 	}
 	j.RunLimitSeconds = clampRunLimit(c.RunLimitSeconds, j)
 	if c.DestructionUs == 0 && c.RetentionSeconds > 0 {
@@ -85,6 +91,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	case c.Run:
 		t.queueJob(j)
 		t.indexInputs(j, spec)
+		t.awaitInputs(j, spec)
 	}
 	if refusal := t.checkUsage(nil, j, t.countInputs(j, nil, spec.Inputs)); refusal != nil {
 		return refusal
@@ -165,7 +172,10 @@ func checkSpec(s *Spec) *command.Result {
 		if in.Sha256 != "" && !ids.ValidSHA256(in.Sha256) || in.Size < 0 {
 			return refuse(command.Result_INVALID, "input %.64q: its SHA-256 or size is malformed", in.Name)
 		}
-		if in.Source == command.Input_URL {
+		if in.IsAwaited() && in.InputOf == "" && (!isSource(in.Awaits()) || len(in.FromResult) > maxText) {
+			return refuse(command.Result_INVALID, "input %.64q does not name what it waits for", in.Name)
+		}
+		if in.Source == command.Input_URL || in.Awaits() != "" {
 			continue
 		}
 		if in.Sha256 == "" {
@@ -242,7 +252,8 @@ func (t *tx) isInputOf(id string, in *command.Input) bool {
 		return false
 	}
 	return slices.ContainsFunc(t.spec(id).Inputs, func(old *command.Input) bool {
-		return old.Sha256 == in.Sha256 && old.Source == in.Source && old.Upload == in.Upload &&
+		sameSource := old.Source == in.Source || old.Source == command.Input_GATHERED && in.IsAwaited()
+		return old.Sha256 == in.Sha256 && sameSource && old.Upload == in.Upload &&
 			old.FromJob == in.FromJob && old.FromResult == in.FromResult
 	})
 }
@@ -350,6 +361,7 @@ func (t *tx) updateSpec(j *Job, c *command.UpdateJob) *command.Result {
 		return refusal
 	}
 	j.HasSecrets, j.InputWords, j.InputBytes = hasSecrets(spec), inputWords(spec.Inputs), inputBytes(spec.Inputs)
+	j.Awaits = awaitedSources(spec.Inputs)
 	t.put(keySpec(j.Id), spec)
 	t.updateInputReferences(j.Id, oldInputs, spec.Inputs)
 	t.updateSecretReferences(j.Id, oldParameters, spec.Parameters)
@@ -392,6 +404,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	before, after := j, proto.CloneOf(j)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
+	t.awaitInputs(after, t.spec(j.Id))
 	if refusal := t.checkUsage(before, after, 0); refusal != nil {
 		return refusal
 	}
@@ -435,6 +448,7 @@ func (t *tx) abort(j *Job, reason string, overRunLimit bool) *Job {
 func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	setPhase(j, p)
 	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, command.Clip(reason, maxReason), 0
+	j.Waiting = false
 	t.keepResults(j)
 	if !j.HasSecrets {
 		return
@@ -497,6 +511,12 @@ func (t *tx) archiveJob(j *Job, dueUs int64) {
 	if phase(j) != uws.Pending && !isFinal(j) && j.RetentionSeconds > 0 {
 		before, after := j, proto.CloneOf(j)
 		after.DestructionUs = addSeconds(t.now, j.RetentionSeconds)
+		t.saveJob(before, after)
+		return
+	}
+	if t.isAwaited(j) {
+		before, after := j, proto.CloneOf(j)
+		after.DestructionUs = addSeconds(t.now, awaitedExtension)
 		t.saveJob(before, after)
 		return
 	}

@@ -66,7 +66,7 @@ func isLeased(j *Job, l *command.Lease, site string) bool {
 
 // canLease reports whether a job waits for a site, and the attempt can follow its last one.
 func (t *tx) canLease(j *Job, l *command.Lease) bool {
-	return !j.Deleted && phase(j) == uws.Queued && !j.AttemptOpen && t.now >= j.NotBeforeUs &&
+	return !j.Deleted && phase(j) == uws.Queued && !j.AttemptOpen && !j.Waiting && t.now >= j.NotBeforeUs &&
 		l.Epoch > j.Epoch && l.Epoch <= j.Epoch+MaxSkippedEpochs
 }
 

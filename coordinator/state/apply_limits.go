@@ -16,7 +16,7 @@ const NoLimit = -1
 // isActive reports whether a job counts for the limit of jobs: it waits or runs. Drafts of anonymous callers count, too:
 // they have no owner who would delete them.
 func isActive(j *Job) bool {
-	if j == nil || j.Deleted {
+	if j == nil || j.Deleted || j.Waiting {
 		return false
 	}
 	return slices.Contains([]uws.Phase{uws.Queued, uws.Executing, uws.Suspended}, phase(j)) ||
@@ -70,7 +70,13 @@ func (t *tx) updateUsage(before, after *Job) {
 	if isActive(before) {
 		change.Jobs--
 	}
-	if change.Jobs == 0 && change.Bytes == 0 {
+	if after.Waiting {
+		change.Waiting++
+	}
+	if before.GetWaiting() {
+		change.Waiting--
+	}
+	if change.Jobs == 0 && change.Bytes == 0 && change.Waiting == 0 {
 		return
 	}
 	owner := after.Owner
@@ -79,11 +85,12 @@ func (t *tx) updateUsage(before, after *Job) {
 	}
 	u := t.usage(owner)
 	u.Jobs, u.Bytes = max(0, u.Jobs+change.Jobs), max(0, u.Bytes+change.Bytes)
+	u.Waiting = max(0, u.Waiting+change.Waiting)
 	t.saveUsage(owner, u)
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.coreSecondsAt(t.now) == 0 {
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.coreSecondsAt(t.now) == 0 {
 		t.delete(keyUsage(owner))
 		return
 	}
@@ -99,6 +106,11 @@ func (t *tx) usage(owner string) *Usage {
 // checkUsage refuses a change of a job that would exceed a limit of its owner. Results are never refused: an owner who
 // is over the limit can only not create and run more jobs. added is the result of countInputs for the change.
 func (t *tx) checkUsage(before, after *Job, added int64) *command.Result {
+	if after.Waiting && !before.GetWaiting() {
+		if refusal := t.checkWaiting(after); refusal != nil {
+			return refusal
+		}
+	}
 	addsJob, addsBytes := isActive(after) && !isActive(before), added+ownBytes(after) > ownBytes(before)
 	if !addsJob && !addsBytes {
 		return nil

@@ -48,7 +48,7 @@ func entityOfInput(in *command.Input) string {
 	switch {
 	case in.Source == command.Input_JOB:
 		return prov.ResultID(in.FromJob, in.FromResult).Local
-	case in.Source == command.Input_UPLOAD && in.Upload != "":
+	case in.Source == command.Input_UPLOAD && in.Upload != "", in.Source == command.Input_GATHERED:
 		return prov.UploadID(in.Upload).Local
 	}
 	return ""
@@ -63,7 +63,7 @@ func (t *tx) indexInputs(j *Job, spec *Spec) {
 			continue
 		}
 		t.addUse(j, entity, in.Name)
-		if in.Source == command.Input_UPLOAD {
+		if in.Source != command.Input_JOB {
 			t.addInputOccurrence(j, entity, in.Sha256)
 		}
 	}

@@ -141,6 +141,7 @@ func (t *tx) purgeRecords(j *Job, limit int) bool {
 		t.purgePrefix(newKey(tagPartHash).raw(j.Id), limit) &&
 		t.purgePrefix(newKey(tagFragment).raw(j.Id), limit) &&
 		t.purgeSearchKeys(j, limit) &&
+		(resultsUsed || t.purgeGathered(j, limit)) &&
 		t.purgeAttemptRecords(j, resultsUsed, limit)
 	if !done {
 		return false

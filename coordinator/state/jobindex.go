@@ -26,6 +26,7 @@ type ActiveJob struct {
 	PlaceUs         int64 // when it was first queued; a retry keeps its place
 	Priority        int32 // among the jobs of its owner, greater is earlier
 	First           bool  // an operator has put it before the jobs of all owners
+	Waiting         bool  // for other jobs, so it is not in the queue
 	NotBeforeUs     int64 // a retry waits until then
 	Epoch           uint64
 	AttemptOpen     bool
@@ -128,7 +129,7 @@ func activeOf(j *Job) *ActiveJob {
 		ID: j.Id, Owner: intern(j.Owner), Definition: intern(j.Definition), Version: intern(j.DefinitionVersion),
 		Phase: uws.Phase(intern(j.Phase)), CreatedUs: j.CreatedUs, QueuedUs: j.QueuedUs, NotBeforeUs: j.NotBeforeUs,
 		Epoch: j.Epoch, AttemptOpen: j.AttemptOpen, Site: intern(j.Site), RunLimitSeconds: j.RunLimitSeconds,
-		PlaceUs: j.PlaceUs, Priority: j.Priority, First: j.First,
+		PlaceUs: j.PlaceUs, Priority: j.Priority, First: j.First, Waiting: j.Waiting,
 	}
 }
 
@@ -190,7 +191,7 @@ func (x *jobIndex) remove(a *ActiveJob) {
 }
 
 func (x *jobIndex) enqueue(a *ActiveJob) {
-	if a.Phase == uws.Queued && !a.AttemptOpen {
+	if a.Phase == uws.Queued && !a.AttemptOpen && !a.Waiting {
 		x.byQueueTime.put(a.QueuedUs, a)
 	}
 }

@@ -126,6 +126,10 @@ const (
 	// Sweeps; from level 6. Their ids have the length of job ids.
 	tagSweep = '*' // * kind …                                              the kinds are in sweepkeys.go
 
+	// Chains; from level 6.
+	tagFollower = '+' // + id:source kind id                                 by Job.awaits; the kinds are in chains.go
+	tagGathered = ',' // , id u32:part                                       GatheredPart
+
 	// The first byte of a holder.
 	holderJob        = 'j'
 	holderLogs       = 'l'
@@ -437,6 +441,7 @@ func indexKeys(j *Job) []key {
 	for _, q := range queries {
 		list(prefixList(q))
 	}
+	keys = append(keys, followerKeys(j)...)
 	if HasUnseenProblem(j) {
 		list(prefixUnseen(j.Owner))
 	}

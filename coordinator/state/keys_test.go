@@ -32,6 +32,8 @@ func TestKeys(t *testing.T) {
 		{"job", keyJob(id), "6a" + idHex},
 		{"active job", keyActive(id), "32" + idHex},
 		{"ended jobs", keyEnded("al", "ERROR"), "33616c00014552524f520001"},
+		{"follower", followerKeys(&Job{Id: id, Waiting: true, Awaits: []string{id}})[0], "2b" + idHex + "77" + idHex},
+		{"gathered", prefixGathered(id).u32(258), "2c" + idHex + "00000102"},
 		{"spec", keySpec(id), "73" + idHex},
 		{"attempt", keyAttempt(id, 1), "61" + idHex + one},
 		{"results", keyResults(id), "72" + idHex},

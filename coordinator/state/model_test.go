@@ -24,6 +24,7 @@ type model struct {
 	jobs     map[string]*modelJob
 	drained  bool     // the site obs
 	closed   bool     // the definition
+	chains   bool     // the cluster has the level for jobs that wait
 	unleased []string // jobs that the last GrantLeases could not lease
 }
 
@@ -45,6 +46,8 @@ type modelJob struct {
 	placeUs   int64 // its place in the queue, as compare saw it first
 	priority  int32
 	first     bool
+
+	version uint64 // as compare saw it last
 }
 
 type modelAttempt struct {
@@ -168,7 +171,7 @@ func (m *model) apply(body proto.Message) command.Result_Code {
 	case *command.ArchiveJobs:
 		return m.forJobs(c.Ids, func(j *modelJob) {
 			stays := !j.final() && j.phase != "PENDING" // because no user of the model chooses a date
-			if !j.deleted && !stays {
+			if !j.deleted && !stays && !m.isAwaited(j) {
 				j.abort()
 				j.phase = "ARCHIVED"
 			}
@@ -243,7 +246,7 @@ func (m *model) apply(body proto.Message) command.Result_Code {
 			return ok
 		})
 	}
-	return notFound
+	return m.applyChains(body)
 }
 
 func (m *model) create(c *command.CreateJob) command.Result_Code {
@@ -253,7 +256,7 @@ func (m *model) create(c *command.CreateJob) command.Result_Code {
 	j := &modelJob{phase: map[bool]string{false: "PENDING", true: "QUEUED"}[c.Run], attempts: map[uint64]*modelAttempt{},
 		inputs: c.Inputs}
 	for _, in := range c.Inputs {
-		if from := m.jobs[in.FromJob]; in.FromJob != "" && !from.usable() {
+		if from := m.jobs[in.FromJob]; in.Source == command.Input_JOB && !from.usable() {
 			return notFound
 		}
 	}
@@ -334,7 +337,8 @@ func (j *modelJob) lease(epoch uint64, site string, closed bool) bool {
 	if a != nil && epoch == j.epoch && a.site == site && !j.final() {
 		return true
 	}
-	if j.deleted || j.phase != "QUEUED" || a != nil || epoch <= j.epoch || epoch > j.epoch+MaxSkippedEpochs || closed {
+	if j.deleted || j.phase != "QUEUED" || j.waits() || a != nil || epoch <= j.epoch ||
+		epoch > j.epoch+MaxSkippedEpochs || closed {
 		return false
 	}
 	j.epoch = epoch
@@ -469,6 +473,13 @@ func TestModel(t *testing.T) {
 		m := &model{jobs: map[string]*modelJob{}}
 		nodes := newNodesModel()
 		var entries []Entry
+		if m.chains = rapid.Bool().Draw(rt, "chains"); m.chains {
+			nodes.level = command.LevelSweeps
+			entries = append(entries, w.entry(command.New("", &command.FeatureLevel{Level: nodes.level})))
+			if _, err := w.s.ApplyBatch(entries); err != nil {
+				rt.Fatal(err)
+			}
+		}
 		n := rapid.IntRange(60, 250).Draw(rt, "commands")
 		for range n {
 			if rapid.Bool().Draw(rt, "about nodes") {
@@ -572,6 +583,9 @@ func compare(t *rapid.T, w *testStore, m *model) {
 		if got.Phase != want.phase || got.Epoch != want.epoch || got.Deleted != want.deleted ||
 			got.AttemptOpen != (want.open() != nil) {
 			t.Fatalf("head %v\nmodel %+v", got, want)
+		}
+		if want.version = got.Version; got.Waiting != want.waits() {
+			t.Fatalf("waiting of head %v\nmodel %+v", got, want)
 		}
 		if readers, link := describeSharing(got.Sharing); readers != want.readers || link != want.link {
 			t.Fatalf("readers %q and link %q of head %v\nmodel %+v", readers, link, got, want)

@@ -19,7 +19,8 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 	}
 	kind := rapid.SampledFrom([]string{"create", "create", "create", "create", "run", "run", "abort", "delete",
 		"archive", "purge", "seen", "share", "link", "unlink", "grant", "grant", "grant", "grant", "report", "report", "report", "report", "stage", "stage", "stage", "stage",
-		"commit", "commit", "fail", "fail", "fail", "close", "return", "open", "open", "first", "priority"}).Draw(t, "kind")
+		"commit", "commit", "fail", "fail", "fail", "close", "return", "open", "open", "first", "priority",
+		"resolve", "resolve", "resolve"}).Draw(t, "kind")
 	if rapid.IntRange(0, 5).Draw(t, "odd") == 0 {
 		epoch = rapid.Uint64Range(0, 4).Draw(t, "epoch")
 	} else if kind == "grant" && m.jobs[id] != nil {
@@ -33,7 +34,15 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		c.Notify = rapid.SampledFrom([]string{"", NotifyMail, NotifyWebhook}).Draw(t, "notify")
 		c.Retry = &command.Retry{Max: 1, On: []string{"transfer", "preempted"}}
 		drawRequest(t, c)
+		if m.chains && rapid.Bool().Draw(t, "waits") {
+			c.Inputs = append(c.Inputs, awaitedInput(rapid.IntRange(1, modelJobs).Draw(t, "source")))
+		}
 		return c
+	case "resolve":
+		if !m.chains {
+			return &command.RunJob{Id: id}
+		}
+		return drawResolve(t, m, id)
 	case "run":
 		return &command.RunJob{Id: id}
 	case "abort":

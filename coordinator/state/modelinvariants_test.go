@@ -22,7 +22,7 @@ func isKindOfIndexKeys(kind byte) bool {
 func checkStore(t *rapid.T, s *Store) {
 	want, got := map[string]bool{}, map[string]bool{}
 	refs, counted := map[string]int64{}, map[string]int64{}
-	usage, storedUsage := map[string][2]int64{}, map[string][2]int64{} // jobs and bytes
+	usage, storedUsage := map[string][3]int64{}, map[string][3]int64{} // jobs, bytes and waiting jobs
 	owned, storedOwned := map[string]int64{}, map[string]int64{}
 	err := s.View(func(v *View) error {
 		fresh, err := buildJobIndex(v.txn)
@@ -51,12 +51,15 @@ func checkStore(t *rapid.T, s *Store) {
 				if isActive(j) {
 					u[0]++
 				}
+				if j.Waiting {
+					u[2]++
+				}
 				for k, bytes := range sharedInputs(v, j) {
 					if owned[k]++; owned[k] == 1 {
 						u[1] += bytes
 					}
 				}
-				if u[1] += ownBytes(j); u[0]+u[1] > 0 {
+				if u[1] += ownBytes(j); u[0]+u[1]+u[2] > 0 {
 					usage[j.Owner] = u
 				}
 			case tagOwnedInput:
@@ -70,12 +73,12 @@ func checkStore(t *rapid.T, s *Store) {
 				if err := proto.Unmarshal(value, u); err != nil {
 					return false, err
 				}
-				if u.Jobs+u.Bytes > 0 {
-					storedUsage[string(k[1:len(k)-2])] = [2]int64{u.Jobs, u.Bytes}
+				if u.Jobs+u.Bytes+u.Waiting > 0 {
+					storedUsage[string(k[1:len(k)-2])] = [3]int64{u.Jobs, u.Bytes, u.Waiting}
 				}
 			case tagListAll, tagListDef, tagListOwner, tagListOwnerDef, tagListPhase, tagListDefPhase, tagListAllPhase, tagDestroy,
 				tagComputed, tagWord, tagWordAll, tagUnseen, tagNotice, tagShared,
-				tagLargest, tagExpiring:
+				tagLargest, tagExpiring, tagFollower:
 				got[string(k)] = true
 			case tagSearch:
 				if isKindOfIndexKeys(k[1]) {

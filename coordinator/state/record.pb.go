@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -481,12 +481,16 @@ type Job struct {
 	FailedSites      []string `protobuf:"bytes,73,rep,name=failed_sites,json=failedSites,proto3" json:"failed_sites,omitempty"`      // where an attempt failed because of the site; the last 10, the newest last
 	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 5
 	// These are from level 6.
-	Sweep         string `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"` // id of the sweep, if the job is or was that of a row
-	RowIndex      uint32 `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
-	Row           string `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
-	Replaces      string `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
-	ReplacedBy    string `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
-	FailedBy      string `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // the job or sweep whose failure is the only reason why this job is in ERROR
+	Waiting       bool     `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
+	Awaits        []string `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
+	ReuseLater    bool     `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
+	SourcesReadUs int64    `protobuf:"varint,153,opt,name=sources_read_us,json=sourcesReadUs,proto3" json:"sources_read_us,omitempty"` // ResolveJob.read_us: a sweep that has got work since may have other rows
+	Sweep         string   `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // id of the sweep, if the job is or was that of a row
+	RowIndex      uint32   `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
+	Row           string   `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
+	Replaces      string   `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
+	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // the job or sweep whose failure is the only reason why this job is in ERROR
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -850,6 +854,34 @@ func (x *Job) GetInputsShared() bool {
 	return false
 }
 
+func (x *Job) GetWaiting() bool {
+	if x != nil {
+		return x.Waiting
+	}
+	return false
+}
+
+func (x *Job) GetAwaits() []string {
+	if x != nil {
+		return x.Awaits
+	}
+	return nil
+}
+
+func (x *Job) GetReuseLater() bool {
+	if x != nil {
+		return x.ReuseLater
+	}
+	return false
+}
+
+func (x *Job) GetSourcesReadUs() int64 {
+	if x != nil {
+		return x.SourcesReadUs
+	}
+	return 0
+}
+
 func (x *Job) GetSweep() string {
 	if x != nil {
 		return x.Sweep
@@ -955,6 +987,7 @@ type Spec struct {
 	Externals          []*External            `protobuf:"bytes,5,rep,name=externals,proto3" json:"externals,omitempty"` // set when the job is deleted, in place of its inputs by URL
 	SiteChoice         *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
 	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
+	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1038,6 +1071,58 @@ func (x *Spec) GetCoordinatorVersion() string {
 	return ""
 }
 
+func (x *Spec) GetAsked() []*command.Input {
+	if x != nil {
+		return x.Asked
+	}
+	return nil
+}
+
+// GatheredPart has the results of one GatherRows.
+type GatheredPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Results       []*command.Input       `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GatheredPart) Reset() {
+	*x = GatheredPart{}
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GatheredPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GatheredPart) ProtoMessage() {}
+
+func (x *GatheredPart) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GatheredPart.ProtoReflect.Descriptor instead.
+func (*GatheredPart) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *GatheredPart) GetResults() []*command.Input {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
 // External is a file that was fetched from a URL.
 type External struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1050,7 +1135,7 @@ type External struct {
 
 func (x *External) Reset() {
 	*x = External{}
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1147,7 @@ func (x *External) String() string {
 func (*External) ProtoMessage() {}
 
 func (x *External) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1160,7 @@ func (x *External) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use External.ProtoReflect.Descriptor instead.
 func (*External) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *External) GetRole() string {
@@ -1126,7 +1211,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1223,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1236,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Attempt) GetJob() string {
@@ -1289,7 +1374,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1386,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1399,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -1338,7 +1423,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1435,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1448,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -1430,7 +1515,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1527,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1540,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Definition) GetName() string {
@@ -1568,7 +1653,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1665,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1678,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -1627,7 +1712,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1724,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1737,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -1672,7 +1757,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1769,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1782,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -1720,7 +1805,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1817,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1830,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -1797,7 +1882,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1809,7 +1894,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1822,7 +1907,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Site) GetName() string {
@@ -1929,7 +2014,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2026,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2039,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -1996,7 +2081,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2093,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2106,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2056,7 +2141,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2153,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2166,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2110,7 +2195,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2207,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2220,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2172,7 +2257,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2269,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2282,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -2251,7 +2336,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2348,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2361,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -2345,7 +2430,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2442,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2455,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2452,7 +2537,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2549,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2562,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *User) GetName() string {
@@ -2596,7 +2681,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2693,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2706,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -2652,7 +2737,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2749,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2762,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Group) GetName() string {
@@ -2742,7 +2827,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2839,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2852,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Token) GetId() string {
@@ -2858,7 +2943,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +2955,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +2968,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Session) GetMethod() string {
@@ -2914,7 +2999,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +3011,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3024,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -2981,6 +3066,7 @@ func (x *Access) GetSites() []string {
 type Usage struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Jobs            int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`                                              // that wait or run
+	Waiting         int64                  `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"`                                      // jobs that wait for other jobs; they are not in jobs
 	Bytes           int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                            // of inputs, results and definitions
 	DefinitionBytes int64                  `protobuf:"varint,5,opt,name=definition_bytes,json=definitionBytes,proto3" json:"definition_bytes,omitempty"` // the part of bytes for files of definitions
 	CoreSeconds     int64                  `protobuf:"varint,3,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // cores times run time, halved at the end of each week
@@ -2991,7 +3077,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3089,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,12 +3102,19 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Usage) GetJobs() int64 {
 	if x != nil {
 		return x.Jobs
+	}
+	return 0
+}
+
+func (x *Usage) GetWaiting() int64 {
+	if x != nil {
+		return x.Waiting
 	}
 	return 0
 }
@@ -3072,7 +3165,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3177,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3190,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -3176,7 +3269,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3188,7 +3281,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3201,7 +3294,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -3239,7 +3332,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3344,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3357,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Link) GetId() string {
@@ -3314,7 +3407,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3419,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3432,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3401,7 +3494,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3506,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3519,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Sweep) GetId() string {
@@ -3647,7 +3740,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3659,7 +3752,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3672,7 +3765,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -3730,7 +3823,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3742,7 +3835,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3755,7 +3848,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -3804,7 +3897,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3816,7 +3909,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3829,7 +3922,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -3929,7 +4022,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xad\r\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xac\x0e\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -3990,7 +4083,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bpriority\x18G \x01(\x11R\bpriority\x12\x14\n" +
 	"\x05first\x18H \x01(\bR\x05first\x12!\n" +
 	"\ffailed_sites\x18I \x03(\tR\vfailedSites\x12$\n" +
-	"\rinputs_shared\x18\x8c\x01 \x01(\bR\finputsShared\x12\x15\n" +
+	"\rinputs_shared\x18\x8c\x01 \x01(\bR\finputsShared\x12\x19\n" +
+	"\awaiting\x18\x96\x01 \x01(\bR\awaiting\x12\x17\n" +
+	"\x06awaits\x18\x97\x01 \x03(\tR\x06awaits\x12 \n" +
+	"\vreuse_later\x18\x98\x01 \x01(\bR\n" +
+	"reuseLater\x12'\n" +
+	"\x0fsources_read_us\x18\x99\x01 \x01(\x03R\rsourcesReadUs\x12\x15\n" +
 	"\x05sweep\x18\xaa\x01 \x01(\tR\x05sweep\x12\x1c\n" +
 	"\trow_index\x18\xab\x01 \x01(\rR\browIndex\x12\x11\n" +
 	"\x03row\x18\xac\x01 \x01(\tR\x03row\x12\x1b\n" +
@@ -4000,7 +4098,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedByJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x92\x03\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xc4\x03\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -4011,7 +4109,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\texternals\x18\x05 \x03(\v2\x1a.consort.state.v1.ExternalR\texternals\x12?\n" +
 	"\vsite_choice\x18\x06 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12/\n" +
-	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\"N\n" +
+	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\x120\n" +
+	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\"C\n" +
+	"\fGatheredPart\x123\n" +
+	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
@@ -4214,9 +4315,10 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x14\n" +
-	"\x05sites\x18\x05 \x03(\tR\x05sites\"\x93\x01\n" +
+	"\x05sites\x18\x05 \x03(\tR\x05sites\"\xae\x01\n" +
 	"\x05Usage\x12\x12\n" +
-	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x14\n" +
+	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
+	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12)\n" +
 	"\x10definition_bytes\x18\x05 \x01(\x03R\x0fdefinitionBytes\x12!\n" +
 	"\fcore_seconds\x18\x03 \x01(\x03R\vcoreSeconds\x12\x12\n" +
@@ -4326,7 +4428,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -4337,96 +4439,99 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*Job)(nil),                             // 6: consort.state.v1.Job
 	(*Failure)(nil),                         // 7: consort.state.v1.Failure
 	(*Spec)(nil),                            // 8: consort.state.v1.Spec
-	(*External)(nil),                        // 9: consort.state.v1.External
-	(*Attempt)(nil),                         // 10: consort.state.v1.Attempt
-	(*ManifestPart)(nil),                    // 11: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 12: consort.state.v1.Results
-	(*Definition)(nil),                      // 13: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 14: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 15: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 16: consort.state.v1.OwnedInput
-	(*Migration)(nil),                       // 17: consort.state.v1.Migration
-	(*Site)(nil),                            // 18: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 19: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 20: consort.state.v1.Content
-	(*Folder)(nil),                          // 21: consort.state.v1.Folder
-	(*Request)(nil),                         // 22: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 23: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 24: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 25: consort.state.v1.Retraction
-	(*User)(nil),                            // 26: consort.state.v1.User
-	(*Invitation)(nil),                      // 27: consort.state.v1.Invitation
-	(*Group)(nil),                           // 28: consort.state.v1.Group
-	(*Token)(nil),                           // 29: consort.state.v1.Token
-	(*Session)(nil),                         // 30: consort.state.v1.Session
-	(*Access)(nil),                          // 31: consort.state.v1.Access
-	(*Usage)(nil),                           // 32: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 33: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 34: consort.state.v1.Sharing
-	(*Link)(nil),                            // 35: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 36: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 37: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 38: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 39: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 40: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 41: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 42: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 43: consort.command.v1.Comparison
-	(*command.Parameter)(nil),               // 44: consort.command.v1.Parameter
-	(*command.Input)(nil),                   // 45: consort.command.v1.Input
-	(*command.Resources)(nil),               // 46: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 47: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 48: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),                   // 49: consort.command.v1.Facts
-	(*command.File)(nil),                    // 50: consort.command.v1.File
-	(*command.Output)(nil),                  // 51: consort.command.v1.Output
-	(*command.Value)(nil),                   // 52: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 53: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 54: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 55: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 56: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0),             // 57: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 58: consort.command.v1.ShareJob
+	(*GatheredPart)(nil),                    // 9: consort.state.v1.GatheredPart
+	(*External)(nil),                        // 10: consort.state.v1.External
+	(*Attempt)(nil),                         // 11: consort.state.v1.Attempt
+	(*ManifestPart)(nil),                    // 12: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 13: consort.state.v1.Results
+	(*Definition)(nil),                      // 14: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 15: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 16: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 17: consort.state.v1.OwnedInput
+	(*Migration)(nil),                       // 18: consort.state.v1.Migration
+	(*Site)(nil),                            // 19: consort.state.v1.Site
+	(*ClosedDefinition)(nil),                // 20: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 21: consort.state.v1.Content
+	(*Folder)(nil),                          // 22: consort.state.v1.Folder
+	(*Request)(nil),                         // 23: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 24: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 25: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 26: consort.state.v1.Retraction
+	(*User)(nil),                            // 27: consort.state.v1.User
+	(*Invitation)(nil),                      // 28: consort.state.v1.Invitation
+	(*Group)(nil),                           // 29: consort.state.v1.Group
+	(*Token)(nil),                           // 30: consort.state.v1.Token
+	(*Session)(nil),                         // 31: consort.state.v1.Session
+	(*Access)(nil),                          // 32: consort.state.v1.Access
+	(*Usage)(nil),                           // 33: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 34: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 35: consort.state.v1.Sharing
+	(*Link)(nil),                            // 36: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 37: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 38: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 39: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 40: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 41: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 42: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 43: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 44: consort.command.v1.Comparison
+	(*command.Parameter)(nil),               // 45: consort.command.v1.Parameter
+	(*command.Input)(nil),                   // 46: consort.command.v1.Input
+	(*command.Resources)(nil),               // 47: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 48: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 49: consort.command.v1.SiteChoice
+	(*command.Facts)(nil),                   // 50: consort.command.v1.Facts
+	(*command.File)(nil),                    // 51: consort.command.v1.File
+	(*command.Output)(nil),                  // 52: consort.command.v1.Output
+	(*command.Value)(nil),                   // 53: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 54: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 55: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 56: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 57: consort.command.v1.Fragment
+	(command.SetAccess_Kind)(0),             // 58: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 59: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	41, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	42, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	42, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	43, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	43, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	44, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	7,  // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	34, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	44, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	45, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	46, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	47, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	9,  // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	48, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	49, // 12: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	50, // 13: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	51, // 14: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	52, // 15: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	53, // 16: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	44, // 17: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	54, // 18: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 19: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	55, // 20: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	56, // 21: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 22: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	25, // 23: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	27, // 24: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	30, // 25: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	57, // 26: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	35, // 27: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	50, // 28: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	38, // 29: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	39, // 30: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	34, // 31: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	58, // 32: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	35, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	45, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	46, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	47, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	48, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	10, // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	49, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	46, // 12: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	46, // 13: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	50, // 14: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	51, // 15: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	52, // 16: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	53, // 17: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	54, // 18: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	45, // 19: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	55, // 20: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 21: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	56, // 22: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	57, // 23: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 24: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	26, // 25: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	28, // 26: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	31, // 27: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	58, // 28: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	36, // 29: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	51, // 30: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	39, // 31: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	40, // 32: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	35, // 33: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	59, // 34: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -4434,14 +4539,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[35].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -34,7 +34,11 @@ func findRetracted(j *Job, get recordReader) ([]string, error) {
 	if _, err := get(keyAttempt(j.Id, j.ResultsEpoch), a); err != nil {
 		return nil, err
 	}
-	entities := entitiesOfInputs(spec.Inputs)
+	gathered, err := gatheredResults(j.Id, spec, get)
+	if err != nil {
+		return nil, err
+	}
+	entities := entitiesOfInputs(append(gathered, spec.Inputs...))
 	for _, e := range fetchedInputs(spec, a.Facts) {
 		entities = append(entities, e.Entity)
 	}

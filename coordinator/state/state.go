@@ -72,6 +72,7 @@ type Event struct {
 	File       string // FileEvent: its SHA-256
 	Phase      string // JobEvent
 	Version    uint64 // JobEvent
+	Chained    bool   // JobEvent: the job waits, or has waited, for other jobs
 }
 
 // Config configures a Store.

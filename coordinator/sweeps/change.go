@@ -78,7 +78,7 @@ func (s *Service) checkRetry(ctx context.Context, n *saving) (doubts []string, e
 	if n.published, err = s.cfg.Definitions.Find(owner, versionOf(record)); err != nil {
 		return nil, err
 	}
-	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan}
+	c := &rowChecker{jobs: s.cfg.Jobs, caller: owner, published: n.published, plan: n.plan, existing: record.Id}
 	if c.secrets, err = s.readSecrets(n.plan); err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ type rowChecker struct {
 	published *definitions.Published
 	plan      *plan
 	secrets   map[string][]string
+	existing  string // id of the sweep; empty for a new one
 
 	doubts     []string
 	hasChecked bool
@@ -68,6 +69,7 @@ func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Pro
 		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	maps.Copy(request.Parameters, c.secrets)
+	request.For, request.Late = c.existing, c.existing != ""
 	problems := c.missing(r)
 
 	if c.hasChecked { // finding the results of other jobs takes time, and the answer would be the same

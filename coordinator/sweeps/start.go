@@ -96,7 +96,7 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 		return nil, err
 	}
 	maps.Copy(request.Parameters, st.secrets)
-	request.Notify = nil
+	request.Notify, request.Late = nil, true
 	if request.Label == nil {
 		request.Label = new(label(record.Name, r.Name))
 	}

@@ -109,6 +109,9 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 		return nil, errTooManyRows(len(m.next.Rows))
 	}
 	c := &rowChecker{jobs: s.cfg.Jobs, caller: p, published: published, plan: m.next, secrets: e.secrets}
+	if old != nil {
+		c.existing = old.Record.Id
+	}
 	if err := c.check(ctx, m.rowsToCheck(), func(n int) string { return m.place(e.places, n) }); err != nil {
 		return nil, err
 	}

@@ -245,6 +245,8 @@ func ParseReference(s string) Reference {
 			trimmed = s[strings.Index(s, ResultScheme):]
 		}
 		return Reference{Kind: FromJob, Ref: trimmed}
+	case strings.HasPrefix(trimmed, SweepScheme):
+		return Reference{Kind: FromJob, Ref: trimmed}
 	case strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "ftp://"):
 		if url, err := value.ParseURI(s); err == nil {
 			s = url
@@ -322,7 +324,7 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 		}
 		return &InputValue{Name: in.Name, References: []Reference{ParseReference(in.Default)}, Default: true}, nil
 	}
-	if !in.Multiplicity.Allows(len(given)) {
+	if !in.allowsReferences(given) {
 		return nil, []Problem{{Name: in.Name, Why: fmt.Sprintf("given %d times; allowed: %s", len(given), in.Multiplicity)}}
 	}
 
@@ -357,7 +359,10 @@ func (in *Input) referenceProblem(r Reference) string {
 
 	switch r.Kind {
 	case FromJob:
-		if _, _, _, ok := r.JobResult(); !ok {
+		if _, ok := r.Sweep(); r.NamesSweep() && !ok {
+			return "must be sweep:<name>/<result>, or sweep:<name>/<result>" + PartialSuffix + " if rows may be missing"
+		}
+		if _, _, _, ok := r.JobResult(); !ok && !r.NamesSweep() {
 			return "must be consort:<job>/<result>"
 		}
 	case FromURL:

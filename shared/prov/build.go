@@ -27,6 +27,7 @@ func FromJob(job Job, authority string) (*Graph, error) {
 	b.addTransfers()
 	b.addResults()
 	b.addReuse()
+	b.addReplacement()
 	b.addLogs()
 	b.addProvenanceRecord()
 	b.addInternalProvenance()
@@ -81,6 +82,7 @@ var (
 	typeSoftware         = fedTerm("Software")
 	typeScript           = fedTerm("Script")
 	typeCachedFrom       = fedTerm("cachedFrom")
+	typeReplaces         = fedTerm("replaces")
 
 	nameSHA256         = fedTerm("sha256")
 	nameBytes          = fedTerm("bytes")

@@ -40,11 +40,13 @@ func (b *builder) addInputs() {
 			used.number = lastNumber[in.Role]
 		}
 
-		b.addInputFile(in, used.entity)
-		b.addRetractions(used.entity, in.Retracted, in.Withdrawn)
-		if in.Gone {
-			b.add(Statement{Kind: Invalidation, Refs: []QName{used.entity}, Time: in.Deleted,
-				Attrs: []Attr{{nameReason, String("deleted")}}})
+		b.addInput(in)
+		for n := range in.Gathered {
+			member := b.addInput(&in.Gathered[n])
+			b.addRelation(Membership, used.entity, member)
+			if wereUsed {
+				b.add(Statement{Kind: Usage, Refs: []QName{b.jobID, member}, Time: began, Attrs: withRole(in.Role)})
+			}
 		}
 
 		if wereUsed {
@@ -57,6 +59,18 @@ func (b *builder) addInputs() {
 		}
 		b.usedInputs = append(b.usedInputs, used)
 	}
+}
+
+// addInput adds the entity of an input with what has happened to it, and returns its name.
+func (b *builder) addInput(in *Input) QName {
+	id := InputID(in)
+	b.addInputFile(in, id)
+	b.addRetractions(id, in.Retracted, in.Withdrawn)
+	if in.Gone {
+		b.add(Statement{Kind: Invalidation, Refs: []QName{id}, Time: in.Deleted,
+			Attrs: []Attr{{nameReason, String("deleted")}}})
+	}
+	return id
 }
 
 // usageTime returns when the job began to use its inputs, by the coordinators' clock, and whether it used them at
@@ -321,4 +335,17 @@ func (b *builder) addReuse() {
 			addAlternate(r.ID + "/" + m.Path)
 		}
 	}
+}
+
+// addReplacement relates the job to the one that it replaces, and to the one that replaces it. Both jobs of a pair have
+// the same statement.
+func (b *builder) addReplacement() {
+	relate := func(other string, newer, older QName) {
+		if other != "" {
+			b.add(Statement{Kind: Activity, ID: JobID(other), Attrs: ofType(typeJob)})
+			b.add(Statement{Kind: Communication, Refs: []QName{newer, older}, Attrs: ofType(typeReplaces)})
+		}
+	}
+	relate(b.job.Replaces, b.jobID, JobID(b.job.Replaces))
+	relate(b.job.ReplacedBy, JobID(b.job.ReplacedBy), b.jobID)
 }

@@ -38,10 +38,24 @@ type Job struct {
 	Reason    string    `json:"reason,omitempty"`
 	// ReusedFrom is the earlier job whose results this job has. It then ran nothing itself.
 	ReusedFrom string `json:"reused_from,omitempty"`
+	// Replaces is the job in whose place this one was created, and ReplacedBy the job that has taken its place.
+	Replaces   string `json:"replaces,omitempty"`
+	ReplacedBy string `json:"replaced_by,omitempty"`
 	// InternalProvenance is the PROV-JSON document in which the code described its own steps. InternalError is the
 	// reason why that document cannot be read.
 	InternalProvenance []byte `json:"internal,omitempty"`
 	InternalError      string `json:"internal_error,omitempty"`
+}
+
+// AllInputs returns the inputs, each followed by the results that it has gathered.
+func (j *Job) AllInputs() (all []*Input) {
+	for i := range j.Inputs {
+		all = append(all, &j.Inputs[i])
+		for n := range j.Inputs[i].Gathered {
+			all = append(all, &j.Inputs[i].Gathered[n])
+		}
+	}
+	return all
 }
 
 // Definition describes the version of the job definition that the job ran.
@@ -169,6 +183,8 @@ type Input struct {
 	Result  string    `json:"result,omitempty"`
 	Gone    bool      `json:"gone,omitempty"`
 	Deleted time.Time `json:"deleted,omitzero"`
+	// Gathered are the results of the rows of a sweep of which the collection was made.
+	Gathered []Input `json:"gathered,omitempty"`
 	// Redacted is the local name of the entity if the reader may not know the file. Then only the role is set, too.
 	Redacted string `json:"redacted,omitempty"`
 	// Path is relative to the working directory of the code. It is empty for one of several inputs in a directory.

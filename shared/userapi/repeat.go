@@ -92,6 +92,8 @@ func (r Repeat) InputFiles() (references []string) {
 		reference := r.Old.InputReference(r.Job.ID, in.Name)
 		if uws.Phase(r.Job.Phase) == uws.Archived && in.FromJob != "" { // the job that made the file may still have it
 			reference = definition.ResultScheme + in.FromJob + "/" + in.FromResult
+		} else if uws.Phase(r.Job.Phase) == uws.Archived && in.FromSweep != "" {
+			reference = in.FromSweep
 		} else if total[in.Name] > 1 {
 			reference += "/" + strconv.Itoa(count[in.Name])
 		}

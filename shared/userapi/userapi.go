@@ -119,7 +119,7 @@ type Parameter struct {
 // Input is a file that the job reads.
 type Input struct {
 	Name        string `json:"name"`
-	Source      string `json:"source"` // upload, job, url
+	Source      string `json:"source"` // upload, job, url, sweep
 	FileName    string `json:"fileName,omitempty"`
 	SHA256      string `json:"sha256,omitempty"`
 	Size        int64  `json:"size"`
@@ -128,6 +128,9 @@ type Input struct {
 	FromResult  string `json:"fromResult,omitempty"`
 	FromURL     string `json:"fromUrl,omitempty"` // without secrets; SHA256 and Size are those of the downloaded file
 	URL         string `json:"url"`               // to download the file from the coordinators
+
+	FromSweep string `json:"fromSweep,omitempty"` // sweep:NAME/RESULT, if it has a result of each row
+	Awaited   bool   `json:"awaited,omitempty"`   // the job has not got the file yet
 
 	// Folder is set for a folder or a collection. SHA256 is then that of the list of its files, and URL gives a tar file.
 	Folder bool  `json:"folder,omitempty"`

@@ -91,6 +91,9 @@ type JobInfo struct {
 	SiteUnreachableSince time.Time // set while the site does not answer
 	ResultsIncomplete    bool      // the job failed or was stopped; some results are missing
 	Notes                []string  // what the site left out, renamed, cut or ended
+
+	Sweep, Row           string // id of the sweep that has made the job, and the name of its row
+	Replaces, ReplacedBy string // the job in whose place it was created, and the job that has taken its place
 }
 
 // LegalXML reports whether XML allows all characters of a parameter's value. Other values must be written with

@@ -74,6 +74,10 @@ type xmlInfo struct {
 	Reason     string `xml:"https://w3id.org/consort/prov# reason"`
 	Since      string `xml:"https://w3id.org/consort/prov# siteUnreachableSince"`
 	Incomplete string `xml:"https://w3id.org/consort/prov# resultsIncomplete"`
+	Sweep      string `xml:"https://w3id.org/consort/prov# sweep"`
+	Row        string `xml:"https://w3id.org/consort/prov# row"`
+	Replaces   string `xml:"https://w3id.org/consort/prov# replaces"`
+	ReplacedBy string `xml:"https://w3id.org/consort/prov# replacedBy"`
 
 	Notes []string `xml:"https://w3id.org/consort/prov# note"`
 }
@@ -132,6 +136,7 @@ func (x *xmlInfo) info() (*JobInfo, error) {
 	i := &JobInfo{
 		Definition: x.Definition, Site: x.Site, Attempt: x.Attempt, Reason: x.Reason,
 		ResultsIncomplete: x.Incomplete == "true", Notes: x.Notes,
+		Sweep: x.Sweep, Row: x.Row, Replaces: x.Replaces, ReplacedBy: x.ReplacedBy,
 	}
 	var err error
 	if x.Epoch != "" {

@@ -154,6 +154,10 @@ func appendInfo(dst []byte, i *JobInfo) []byte {
 	for _, note := range i.Notes {
 		dst = appendTagged(dst, "fed:", "note", note)
 	}
+	dst = appendInfoElement(dst, "sweep", i.Sweep)
+	dst = appendInfoElement(dst, "row", i.Row)
+	dst = appendInfoElement(dst, "replaces", i.Replaces)
+	dst = appendInfoElement(dst, "replacedBy", i.ReplacedBy)
 	return append(dst, "</uws:jobInfo>"...)
 }
 

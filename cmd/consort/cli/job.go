@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,6 +215,10 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"only at", strings.Join(j.Sites, ", ")},
 		{"not at", strings.Join(j.AvoidSites, ", ")},
 		{"results of", j.ReusedFrom},
+		{"sweep", j.Sweep},
+		{"row", j.Row},
+		{"replaces", j.Replaces},
+		{"replaced by", j.ReplacedBy},
 		{"kept until", timeText(j.Destruction)},
 		{"url", j.URL},
 	})
@@ -254,9 +259,7 @@ func inputRows(inputs []userapi.Input) [][]string {
 		} else if i.Source == "job" {
 			from = "a job that is not shared with you"
 		}
-		if i.FromURL != "" {
-			from = i.FromURL
-		}
+		from = cmp.Or(i.FromURL, i.FromSweep, from)
 		if len(i.SameAs) > 0 {
 			from += ", same content as " + i.SameAs[0]
 		}
@@ -267,7 +270,7 @@ func inputRows(inputs []userapi.Input) [][]string {
 		if i.Folder {
 			size += " in " + countFiles(i.Files)
 		}
-		if i.SHA256 == "" { // a URL that was not fetched yet
+		if i.SHA256 == "" { // a URL that was not fetched yet, or a result that is awaited
 			size = ""
 		}
 		rows = append(rows, []string{i.Name, i.Source, size, i.SHA256, from})

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,6 +25,7 @@ type submitFlags struct {
 	key, timeout, like         string
 	unset                      []string
 	wait, draft, reuse, dryRun bool
+	partial                    bool
 }
 
 func (a *App) submitCommand() *cobra.Command {
@@ -37,7 +39,9 @@ Set parameters with -p. For several values of one parameter, repeat -p.
 Set inputs with -f:
   -f NAME=@FILE               a file on this machine; @- is standard input
   -f NAME=@FOLDER             a folder with all its content, if the definition has format 2
-  -f NAME=consort:JOB/RESULT  a result of an earlier job
+  -f NAME=consort:JOB/RESULT  a result of another job; if that job has not ended, the new job waits for it
+  -f NAME=sweep:SWEEP/RESULT  a result of every row of a sweep, in the order of the rows; the job waits for the sweep.
+                              It needs all rows, unless you add --partial or write RESULT:partial
   -f NAME=consort:JOB/input:INPUT
                               an input of an earlier job
   -f NAME=URL                 an http or https URL, which the site fetches
@@ -56,6 +60,7 @@ cannot, and how long such jobs usually wait: half of them, and 90 %. The exit st
 		`  consort job submit periodogram -p min_period=2 -f series=@sunspots.csv --wait
   consort job submit fold -f series=@sunspots.csv -p period=11.0
   consort job submit probe -f input=consort:j01ke5nz/answer --run-id night-42
+  consort job submit merge -f catalogues=sweep:detect/catalogue
   consort job submit fold -f series=https://archive.example.org/sunspots.csv -p period=11.0
   gunzip -c series.csv.gz | consort job submit periodogram -f series=@- --duration 30m
   consort job submit fold -f series=@sunspots.csv -p period=11.0 --reuse --wait
@@ -85,6 +90,7 @@ func (f *submitFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=URL and so on; repeatable")
+	flags.BoolVar(&f.partial, "partial", false, "with -f NAME=sweep:SWEEP/RESULT: go on without the rows that failed")
 	flags.StringVar(&f.like, "like", "", "repeat this `job`, except for what is given")
 	flags.StringArrayVar(&f.unset, "unset", nil, "with --like: do not repeat the parameter or input `name`; repeatable")
 	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second submission with the same key creates no second job")
@@ -179,7 +185,7 @@ func (a *App) warnDeprecated(ctx context.Context, c *userapi.Client, made *usera
 	}
 }
 
-// check refuses flags that contradict each other.
+// check refuses flags that contradict each other, and applies --partial.
 func (f *submitFlags) check(cmd *cobra.Command) error {
 	switch {
 	case f.dryRun && (f.draft || f.wait || f.reuse):
@@ -193,7 +199,23 @@ func (f *submitFlags) check(cmd *cobra.Command) error {
 	case f.timeout != "" && !f.wait:
 		return usageError(cmd, "--timeout limits the time of --wait and needs it; to limit the run, use --duration")
 	}
-	return nil
+	return f.allowMissingRows(cmd)
+}
+
+// allowMissingRows applies --partial to the inputs that gather a sweep.
+func (f *submitFlags) allowMissingRows(cmd *cobra.Command) error {
+	if !f.partial {
+		return nil
+	}
+	err := usageError(cmd, "--partial needs an input that gathers a sweep: -f NAME=sweep:SWEEP/RESULT")
+	for i, given := range f.inputs {
+		name, value, _ := strings.Cut(given, "=")
+		if ref, ok := definition.ParseReference(value).Sweep(); ok {
+			ref.Partial = true
+			f.inputs[i], err = name+"="+ref.String(), nil
+		}
+	}
+	return err
 }
 
 // warnAboutJob prints a warning for each doubtful value and retracted input. The job runs anyway: it may be a test of
@@ -220,6 +242,8 @@ func (a *App) reportReuse(ctx context.Context, c *userapi.Client, made *userapi.
 	case err != nil: // the job exists; "consort job get" shows where its results are from
 	case job.ReusedFrom != "":
 		a.notify("The results are those of job %s, which did the same.", job.ReusedFrom)
+	case slices.ContainsFunc(job.Inputs, func(in userapi.Input) bool { return in.Awaited }):
+		a.notify("When its inputs are there, the job takes the results of a job that did the same, if there is one.")
 	default:
 		a.notify("No completed job did the same, so this job runs.")
 	}
@@ -361,6 +385,9 @@ func splitInput(cmd *cobra.Command, given string) (name, value string, err error
 
 // completeReference completes the job's id in consort:JOB/RESULT. It refuses the name of a file without @.
 func completeReference(cmd *cobra.Command, c *userapi.Client, given, value string) (string, error) {
+	if c == nil && definition.ParseReference(value).NamesSweep() {
+		return "", usageError(cmd, "-f %s needs a server; fetch the results first, and give their files", given)
+	}
 	rest, ok := strings.CutPrefix(value, definition.ResultScheme)
 	if !ok {
 		if _, err := os.Stat(value); err == nil && looksLikeFile(value) {

@@ -67,6 +67,8 @@ func (h *Handlers) jobInfo(j *jobs.Job) *uws.JobInfo {
 
 		ResultsIncomplete: j.Incomplete,
 		Notes:             j.Notes(),
+
+		Sweep: j.Sweep, Row: j.Row, Replaces: j.Replaces, ReplacedBy: j.ReplacedBy,
 	}
 	if j.AttemptOpen {
 		info.SiteUnreachableSince = h.SilentSince(j.Site)
@@ -93,6 +95,9 @@ func parameters(j *jobs.Job, url string) []uws.Parameter {
 		parameter := byReference(url, inputID(in.Name, seen[in.Name]))
 		if in.Source == command.Input_URL {
 			parameter.Value = prov.PublicURL(in.Url)
+		}
+		if in.Awaits() != "" {
+			parameter = uws.Parameter{ID: parameter.ID, Value: jobs.ReferenceOf(in)}
 		}
 		list = append(list, parameter)
 		seen[in.Name]++

@@ -1,0 +1,179 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/uws"
+)
+
+// This file checks references to results that do not exist yet. They become AWAITED inputs, and Chains resolves them.
+
+// ReferenceOf returns the reference that gives an AWAITED or GATHERED input, or "" if its reader may not know it.
+func ReferenceOf(in *command.Input) string {
+	if g := in.Gathering; g != nil {
+		return definition.SweepResult{Sweep: g.Name, Result: g.Result, Partial: g.Partial}.String()
+	}
+	if in.FromJob == "" {
+		return ""
+	}
+	return definition.ResultScheme + in.FromJob + "/" + in.FromResult
+}
+
+// exactReference is ReferenceOf with the id of a sweep, because names belong to owners and can be used again.
+func exactReference(in *command.Input) definition.Reference {
+	if g := in.Gathering; g != nil {
+		byID := definition.SweepResult{Sweep: g.Sweep, Result: g.Result, Partial: g.Partial}
+		return definition.ParseReference(byID.String())
+	}
+	return definition.ParseReference(ReferenceOf(in))
+}
+
+// mustAwait reports whether the results of a job cannot be taken now. See Request.Late.
+func mustAwait(j *state.Job, late bool) bool {
+	return !uws.Phase(j.Phase).Final() || late && (!state.HasCompleted(j) || j.ReplacedBy != "")
+}
+
+// awaitJob returns the input for a result that a job may make. result can have a path.
+func (s *Service) awaitJob(j *Job, declared *definition.Input, result string) ([]*command.Input, error) {
+	if err := s.checkAwaited(declared, j.Definition, "job "+j.Id, result); err != nil {
+		return nil, err
+	}
+	name, _, _ := strings.Cut(result, "/")
+	if name == "result" && j.Definition.Main() != nil { // provenance needs its name
+		result = j.Definition.Main().Name + result[len(name):]
+	}
+	return []*command.Input{{Name: declared.Name, Source: command.Input_AWAITED, FromJob: j.Id, FromResult: result}},
+		nil
+}
+
+// checkAwaited refuses a result that the definition d of a source cannot make.
+func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definition, source, result string) error {
+	if s.cfg.State.Level() < command.LevelSweeps {
+		return invalidInput(declared.Name, "%s has no results yet, and waiting for them needs feature level %d; "+
+			"see consort cluster upgrade", source, command.LevelSweeps)
+	}
+	name, _, _ := strings.Cut(result, "/")
+	if d.Output(name) != nil || name == "result" && len(d.Outputs) > 0 {
+		return nil
+	}
+	names := []string{}
+	for _, o := range d.Outputs {
+		names = append(names, o.Name)
+	}
+	if len(names) == 0 {
+		names = append(names, "none")
+	}
+	return invalidInput(declared.Name, "%s makes no result %q; the results of %s are: %s",
+		source, name, d.Name, strings.Join(names, ", "))
+}
+
+// awaitSweep returns the input for a result of all rows of a sweep. It is AWAITED also if the sweep has ended, because
+// gathering many rows takes many commands.
+func (s *Service) awaitSweep(
+	ctx context.Context, p auth.Principal, d *definition.Definition, declared *definition.Input,
+	ref definition.Reference, late bool,
+) ([]*command.Input, error) {
+	parts, _ := ref.Sweep() // CheckInputs has checked its form
+	if err := checkSource(declared, definition.FromJob, ref.Ref); err != nil {
+		return nil, err
+	}
+	in := &command.Input{Name: declared.Name, Source: command.Input_AWAITED, Upload: ids.NewUpload(s.cfg.WallClock())}
+	var sweep *state.Sweep
+	var now condition
+	err := s.view(ctx, func(v *state.View) (err error) {
+		if sweep, err = findSweep(v, p, parts.Sweep); err != nil {
+			return err
+		}
+		in.Gathering = &command.Gathering{
+			Sweep: sweep.Id, Name: sweep.Name, Result: parts.Result, Partial: parts.Partial,
+		}
+		in.FileName = command.Clip(ReferenceOf(in), 255)
+		if !late {
+			now, err = s.conditionOfSweep(v, p, in)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, command.ErrNotFound), err == nil && !s.mayReadSweep(p, sweep):
+		return nil, invalidInput(declared.Name, "there is no sweep %q that you may read", parts.Sweep)
+	case err != nil:
+		return nil, err
+	}
+
+	source, err := s.cfg.Definitions.OfJob(sweep.Definition, sweep.DefinitionVersion)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkAwaited(declared, source, "sweep "+sweep.Name, parts.Result); err != nil {
+		return nil, err
+	}
+	if now.failure != "" {
+		return nil, invalidInput(declared.Name, "%s", now.failure)
+	}
+	return []*command.Input{in}, checkRowCount(d, declared, sweep, parts.Partial)
+}
+
+// findSweep finds a sweep by its id, by OWNER:NAME, or by a name of p.
+func findSweep(v *state.View, p auth.Principal, name string) (*state.Sweep, error) {
+	if ids.ValidSweep(name) {
+		return v.Sweep(name)
+	}
+	if i := strings.LastIndexByte(name, ':'); i >= 0 {
+		return v.SweepNamed(name[:i], name[i+1:])
+	}
+	return v.SweepNamed(p.Owner(), name)
+}
+
+func (s *Service) mayReadSweep(p auth.Principal, sweep *state.Sweep) bool {
+	return sweep.IsVisible() && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(sweep)) == nil
+}
+
+// checkCycle refuses inputs that wait for the job or sweep with the id, through any number of others.
+func (s *Service) checkCycle(ctx context.Context, id string, inputs []*command.Input) error {
+	if id == "" || !slices.ContainsFunc(inputs, (*command.Input).IsAwaited) {
+		return nil
+	}
+	return s.view(ctx, func(v *state.View) error {
+		downstream, err := v.Downstream(id)
+		if err != nil {
+			return err
+		}
+		return cycleError(downstream, inputs)
+	})
+}
+
+func cycleError(downstream map[string]bool, inputs []*command.Input) error {
+	for _, in := range inputs {
+		if downstream[in.Awaits()] {
+			return invalidInput(in.Name, "%s would make a cycle: this job would wait for its own results",
+				ReferenceOf(in))
+		}
+	}
+	return nil
+}
+
+// awaitAgain replaces, among the copied inputs of an earlier job, those that it still awaited by what their references
+// give now.
+func (s *Service) awaitAgain(
+	ctx context.Context, p auth.Principal, d *definition.Definition, copies []*command.Input, r Request,
+	lists folderLists,
+) (inputs []*command.Input, err error) {
+	for _, in := range copies {
+		found := []*command.Input{in}
+		if in.Awaits() != "" {
+			if found, err = s.input(ctx, p, d, d.Input(in.Name), exactReference(in), r, lists); err != nil {
+				return nil, err
+			}
+		}
+		inputs = append(inputs, found...)
+	}
+	return inputs, nil
+}

@@ -1,0 +1,206 @@
+package jobs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/uws"
+)
+
+// condition is what the source of an AWAITED input means for its job at present. The zero value means that it is ready.
+type condition struct {
+	pending bool
+	// unsure: it is pending, but no event of the source need follow. That lasts only while the leader changes rows.
+	unsure   bool
+	failure  string
+	failedBy string // the source, if a new job or new rows of it could help
+}
+
+// outlook is the condition of all inputs of a job.
+type outlook struct {
+	condition
+	inputs []*command.Input // with the newest jobs in place of replaced ones
+	reason string           // if it is pending
+}
+
+// outlookOf returns the outlook of a job of p with some inputs. One failure decides it.
+func (s *Service) outlookOf(v *state.View, p auth.Principal, inputs []*command.Input) (*outlook, error) {
+	o := &outlook{inputs: slices.Clone(inputs)}
+	var pending []*command.Input
+	for i, in := range inputs {
+		if in.Awaits() == "" {
+			continue
+		}
+		var c condition
+		var err error
+		if in.Gathering != nil {
+			c, err = s.conditionOfSweep(v, p, in)
+		} else {
+			o.inputs[i] = proto.CloneOf(in)
+			c, err = s.conditionOfJob(v, p, o.inputs[i])
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case c.failure != "":
+			c.failure = "input " + in.Name + ": " + c.failure
+			return &outlook{condition: c}, nil
+		case c.pending:
+			o.pending, o.unsure, pending = true, o.unsure || c.unsure, append(pending, o.inputs[i])
+		}
+	}
+	o.reason = state.WaitReason(pending)
+	return o, nil
+}
+
+// conditionOfJob is for an input that awaits a job. If that job was replaced, it changes in to await the new one.
+func (s *Service) conditionOfJob(v *state.View, p auth.Principal, in *command.Input) (condition, error) {
+	j, err := v.JobOrDeleted(in.FromJob)
+	for err == nil && j.ReplacedBy != "" {
+		j, err = v.JobOrDeleted(j.ReplacedBy)
+	}
+	switch {
+	case errors.Is(err, state.ErrNotFound), err == nil && j.Deleted:
+		return condition{failure: fmt.Sprintf("job %s was deleted", cmp.Or(j.GetId(), in.FromJob))}, nil
+	case err != nil:
+		return condition{}, err
+	case s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil:
+		return condition{failure: fmt.Sprintf("you may not read job %s any more", in.FromJob)}, nil
+	}
+
+	in.FromJob = j.Id
+	if !uws.Phase(j.Phase).Final() {
+		return condition{pending: true}, nil
+	}
+	if isReset, err := isRowReset(v, j); isReset || err != nil {
+		return condition{pending: true, unsure: true}, err
+	}
+	if uws.Phase(j.Phase) == uws.Completed {
+		return condition{}, nil
+	}
+	if state.HasCompleted(j) {
+		return condition{failure: fmt.Sprintf("the results of job %s have expired", j.Id), failedBy: j.Id}, nil
+	}
+	return condition{failure: fmt.Sprintf("job %s did not complete (it is %s)", j.Id, j.Phase), failedBy: j.Id}, nil
+}
+
+// isRowReset reports whether the row of a job is about to get another job.
+func isRowReset(v *state.View, j *state.Job) (bool, error) {
+	if j.Sweep == "" {
+		return false, nil
+	}
+	sweep, err := v.Sweep(j.Sweep)
+	if err != nil || !sweep.IsVisible() || sweep.Aborting {
+		return false, ignoreNotFound(err)
+	}
+	row, err := v.RowOf(j)
+	return err == nil && row.Phase == "", ignoreNotFound(err)
+}
+
+func ignoreNotFound(err error) error {
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// conditionOfSweep is for an input that awaits a sweep. It knows only the phases of the rows, not their results.
+func (s *Service) conditionOfSweep(v *state.View, p auth.Principal, in *command.Input) (condition, error) {
+	g := in.Gathering
+	sweep, err := v.Sweep(g.Sweep)
+	switch {
+	case ignoreNotFound(err) != nil:
+		return condition{}, err
+	case !sweep.IsVisible():
+		return condition{failure: fmt.Sprintf("sweep %s was deleted", g.Name)}, nil
+	case !s.mayReadSweep(p, sweep):
+		return condition{failure: fmt.Sprintf("you may not read sweep %s any more", g.Name)}, nil
+	case !sweep.HasEnded():
+		return condition{pending: true}, nil
+	}
+	if changes, err := mayChange(v, sweep, map[string]bool{}); changes || sweep.Pass.GetShare() != nil || err != nil {
+		return condition{pending: true, unsure: true}, err
+	}
+	if completed := sweep.Counts.GetCompleted(); completed == sweep.Rows || g.Partial && completed > 0 {
+		return condition{}, nil
+	}
+
+	rows, err := v.SweepRows(sweep.Id)
+	var missing []string
+	for _, row := range rows {
+		if why := whyRowIsMissing(row); why != "" {
+			missing = append(missing, rowText(row, why))
+		}
+	}
+	return condition{failure: missingFailure(g, missing, len(rows)), failedBy: sweep.Id}, err
+}
+
+// mayChange reports whether rows of a sweep may be outdated, because of a change of a sweep before it in the chain.
+func mayChange(v *state.View, sweep *state.Sweep, seen map[string]bool) (bool, error) {
+	for _, id := range sweep.Sources {
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		source, err := v.Sweep(id)
+		if ignoreNotFound(err) != nil {
+			return false, err
+		}
+		if !source.IsVisible() {
+			continue
+		}
+		if changes, err := mayChange(v, source, seen); changes || source.Unsettled || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// whyRowIsMissing is empty for a row that has completed.
+func whyRowIsMissing(row *state.SweepRow) string {
+	switch {
+	case row.Gone:
+		return "deleted"
+	case uws.Phase(row.Phase) != uws.Completed:
+		return row.Phase
+	}
+	return ""
+}
+
+func rowText(row *state.SweepRow, why string) string {
+	name := cmp.Or(row.Name, fmt.Sprint("number ", row.Index+1)) // a row that never had a job has no name here
+	return fmt.Sprintf("%s (%s)", name, why)
+}
+
+// missingText names the first rows that a gathering job lacks. It fits into the reason of a job.
+func missingText(g *command.Gathering, missing []string, rows int) string {
+	const room = 450 // bytes
+	shown := 1
+	for size := len(missing[0]); shown < len(missing) && size+len(missing[shown]) < room; shown++ {
+		size += len(missing[shown]) + 2
+	}
+	text := fmt.Sprintf("sweep %s lacks %d of %d rows: %s", g.Name, len(missing), rows,
+		strings.Join(missing[:shown], ", "))
+	if shown < len(missing) {
+		text += fmt.Sprintf(" and %d more, which consort sweep table shows", len(missing)-shown)
+	}
+	return text
+}
+
+func missingFailure(g *command.Gathering, missing []string, rows int) string {
+	text := missingText(g, missing, rows) + "; run them again with consort sweep retry " + g.Name
+	if len(missing) < rows {
+		text += ", or go on without them: " + definition.SweepResult{Sweep: g.Name, Result: g.Result,
+			Partial: true}.String()
+	}
+	return text
+}
