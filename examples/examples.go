@@ -16,9 +16,9 @@ var FS embed.FS
 // periodogram/DATA.md.
 const Sunspots = "periodogram/sunspots.csv"
 
-// pipeline needs codes that are not on every machine, so no server publishes it by itself.
+// pipeline and completeness need codes that are not on every machine, so no server publishes them by itself.
 //
-//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/*
+//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/* completeness
 var pipeline embed.FS
 
 // Files returns all examples with their data, by their paths in this folder.

@@ -3,7 +3,7 @@
 #
 # Simulates two images of one star field, with different noise, makes a catalogue of each, and matches the catalogues.
 # These are five jobs. Each uses the results of the jobs before by name, so no file goes through this machine.
-# The script prints the definition and the id of each job.
+# The script prints the definition and the id of each job, and ends at once: each job waits for the jobs that it needs.
 #
 # Set CONSORT_SERVER and CONSORT_TOKEN_FILE as for every consort command, and CONSORT if the program is not in the PATH.
 set -eu
@@ -32,22 +32,14 @@ submit() {
 	echo "$1 $job"
 }
 
-# finish waits until the jobs have ended. If one is not COMPLETED, the script ends with the exit status of "job wait".
-finish() {
-	"${CONSORT:-consort}" --quiet job wait "$@" >&2
-}
-
 submit star-field -p seed="$seed" -p noise_seed=1
 field1=$job
 submit star-field -p seed="$seed" -p noise_seed=2
 field2=$job
-finish "$field1" "$field2"
 
 submit source-catalogue -f image="consort:$field1/image" -p threshold="$threshold"
 catalogue1=$job
 submit source-catalogue -f image="consort:$field2/image" -p threshold="$threshold"
 catalogue2=$job
-finish "$catalogue1" "$catalogue2"
 
 submit catalogue-match -f first="consort:$catalogue1/catalogue" -f second="consort:$catalogue2/catalogue" -p radius="$radius"
-finish "$job"
