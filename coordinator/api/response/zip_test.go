@@ -1,4 +1,4 @@
-package jobpage
+package response
 
 import (
 	"archive/zip"
@@ -15,7 +15,7 @@ import (
 func TestFoldersInZip(t *testing.T) {
 	var data bytes.Buffer
 	job := &jobs.Job{Job: new(state.Job)}
-	a := resultArchive{job: job, folder: "j", names: map[string]bool{}, zip: zip.NewWriter(&data)}
+	a := ResultsZip{job: job, folder: "j", names: map[string]bool{}, zip: zip.NewWriter(&data)}
 	folder := &command.Output{Id: "vis", Collection: true, Folder: true, FileName: "obs.ms"}
 	err := errors.Join(
 		a.addMembers(a.nameOf(folder), &jobs.Listing{Root: "a/obs.ms/", Folders: []string{"a/obs.ms/", "a/obs.ms/EMPTY/"}}),
