@@ -89,7 +89,7 @@ func ParseCell(c table.Column, cell string) (string, Type) {
 	if cell == "" || !isDeclared && cell == "NA" { // as R writes it
 		return "", Text
 	}
-	if strings.HasPrefix(c.Datatype, "bool") ||
+	if strings.HasPrefix(c.Datatype, "bool") || c.Datatype == "bit" || // astropy writes truth values as bits
 		!isDeclared && (strings.EqualFold(cell, "true") || strings.EqualFold(cell, "false")) {
 		if b, err := value.ParseBoolean(cell); err == nil {
 			return strconv.FormatBool(b), Boolean

@@ -92,6 +92,9 @@ func awkwardRows(t *testing.T, python string) []row {
 
 func TestAstropyAndSTILTS(t *testing.T) {
 	programs := testenv.Need(t, "/usr/bin/python3", "stilts")
+	if _, err := os.Stat("/usr/share/java/starlink-ecsv.jar"); err != nil {
+		testenv.Skip(t, "needs the Debian package starlink-ecsv-java, with which STILTS reads ECSV")
+	}
 	t.Parallel()
 	s := runSweep(t, awkwardRows(t, programs[0])...)
 	files := slices.Concat(s.download(""), s.download("&stack=catalogue"), s.download("&where=guess>7"))
