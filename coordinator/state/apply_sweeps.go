@@ -229,7 +229,9 @@ func (t *tx) dependsOn(id, other string, seen map[string]bool) bool {
 		return id == other
 	}
 	seen[id] = true
-	return slices.ContainsFunc(t.sweep(id).GetSources(), func(source string) bool { return t.dependsOn(source, other, seen) })
+	return slices.ContainsFunc(t.sweep(id).GetSources(), func(source string) bool {
+		return t.dependsOn(source, other, seen)
+	})
 }
 
 // unsettle marks that rows may be outdated, and refuses what the leader has decided before.

@@ -16,7 +16,9 @@ import (
 )
 
 // Retry gives new jobs to the rows that did not complete, with other values if the request has some.
-func (s *Service) Retry(ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep) (*userapi.SweepChange, error) {
+func (s *Service) Retry(
+	ctx context.Context, p auth.Principal, name string, r userapi.RetrySweep,
+) (*userapi.SweepChange, error) {
 	if err := checkSettingFields(r.Settings); err != nil {
 		return nil, err
 	}
@@ -28,7 +30,9 @@ func (s *Service) Retry(ctx context.Context, p auth.Principal, name string, r us
 	return whileChanged(ctx, func() (*userapi.SweepChange, error) { return s.retry(ctx, p, name, &r) })
 }
 
-func (s *Service) retry(ctx context.Context, p auth.Principal, name string, r *userapi.RetrySweep) (*userapi.SweepChange, error) {
+func (s *Service) retry(
+	ctx context.Context, p auth.Principal, name string, r *userapi.RetrySweep,
+) (*userapi.SweepChange, error) {
 	record, err := s.find(ctx, p, name, auth.ChangeJob)
 	if err != nil {
 		return nil, err
@@ -60,7 +64,8 @@ func (s *Service) retry(ctx context.Context, p auth.Principal, name string, r *u
 	next.Rows, next.Key = slices.Clone(next.Rows), r.Key
 	for _, i := range rows {
 		row := &next.Rows[i]
-		row.Since, row.Changes, row.Settings = n.generation, withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
+		row.Since = n.generation
+		row.Changes, row.Settings = withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
 	}
 	if change.Notes, err = s.checkRetry(ctx, n); err != nil {
 		return nil, err
@@ -124,8 +129,8 @@ func (s *Service) Delete(ctx context.Context, p auth.Principal, name string) err
 	return s.change(ctx, p, name, auth.ChangeJob, &command.ChangeSweep{Delete: true})
 }
 
-// Keep keeps the files of all jobs of a sweep, also of later ones, at least until a time. The zero time is the latest that the
-// definition allows.
+// Keep keeps the files of all jobs of a sweep, also of later ones, at least until a time. The zero time is the
+// latest that the definition allows.
 func (s *Service) Keep(ctx context.Context, p auth.Principal, name string, until time.Time) error {
 	body := &command.ChangeSweep{DestructionUs: new(int64(0))}
 	if !until.IsZero() {
@@ -155,7 +160,9 @@ func (s *Service) Share(ctx context.Context, p auth.Principal, name string, c jo
 // passTime is how long a request goes on to change the jobs of a sweep. The leader does the rest.
 const passTime = 10 * time.Second
 
-func (s *Service) change(ctx context.Context, p auth.Principal, name string, a auth.Action, body *command.ChangeSweep) error {
+func (s *Service) change(
+	ctx context.Context, p auth.Principal, name string, a auth.Action, body *command.ChangeSweep,
+) error {
 	record, err := s.find(ctx, p, name, a)
 	if err != nil {
 		return err

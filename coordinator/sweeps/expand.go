@@ -177,7 +177,8 @@ func (e *expansion) sourceProblem(input string, source *Sheet, result string) st
 	case source.Record.Owner != e.caller.Owner():
 		return "only your own sweeps can give inputs row by row"
 	case !slices.Contains(outputs, output):
-		return fmt.Sprintf("write sweep:NAME/RESULT; the results of %s are %s", source.Record.Name, strings.Join(outputs, ", "))
+		return fmt.Sprintf("write sweep:NAME/RESULT; the results of %s are %s",
+			source.Record.Name, strings.Join(outputs, ", "))
 	case !slices.Contains(e.definition.Input(input).From, definition.FromJob):
 		return "this input does not take results of jobs"
 	}
@@ -186,14 +187,17 @@ func (e *expansion) sourceProblem(input string, source *Sheet, result string) st
 
 func (e *expansion) readTable(t *userapi.RowsTable) {
 	if len(t.Rows) == 0 || len(t.Rows) > sweep.MaxRows {
-		e.add("", "", fmt.Sprintf("the table has %d rows below the names of its columns; give 1 to %d", len(t.Rows), sweep.MaxRows))
+		e.add("", "", fmt.Sprintf("the table has %d rows below the names of its columns; give 1 to %d",
+			len(t.Rows), sweep.MaxRows))
 		return
 	}
 	a := new(axis)
 	var kept []int // the columns of the table with values
 	names := slices.IndexFunc(t.Columns, func(name string) bool { return strings.EqualFold(name, rowColumn) })
 	for i, typed := range t.Columns {
-		isEmpty := !slices.ContainsFunc(t.Rows, func(r userapi.TableLine) bool { return i < len(r.Cells) && r.Cells[i] != "" })
+		isEmpty := !slices.ContainsFunc(t.Rows, func(r userapi.TableLine) bool {
+			return i < len(r.Cells) && r.Cells[i] != ""
+		})
 		if i == names || typed == "" && isEmpty {
 			continue
 		}
@@ -229,7 +233,8 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 // withUnit adds the unit of a table's column to a cell, so that the check refuses another unit than the code's.
 func (e *expansion) withUnit(name string, t *userapi.RowsTable, column int, cell string) string {
 	p := e.definition.Parameter(name)
-	if cell == "" || column >= len(t.Units) || t.Units[column] == "" || !isSize(name) && (p == nil || p.Unit == "" || !p.Type.Numeric()) {
+	hasUnit := isSize(name) || p != nil && p.Unit != "" && p.Type.Numeric()
+	if !hasUnit || cell == "" || column >= len(t.Units) || t.Units[column] == "" {
 		return cell
 	}
 	return cell + " " + t.Units[column]
@@ -271,7 +276,8 @@ func (e *expansion) combine(p *plan) error {
 		for _, a := range e.axes {
 			step /= len(a.choices)
 			c := a.choices[i/step%len(a.choices)]
-			p.Rows[i].Cells, labels, e.places[i] = append(p.Rows[i].Cells, c.cells...), append(labels, c.label), e.places[i]+c.place
+			p.Rows[i].Cells, labels = append(p.Rows[i].Cells, c.cells...), append(labels, c.label)
+			e.places[i] += c.place
 		}
 		name := rowName(labels)
 		if first, isTaken := byName[name]; isTaken {

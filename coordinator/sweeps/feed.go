@@ -54,7 +54,9 @@ func (f *feeder) round(ctx context.Context) (nextUs int64) {
 	}
 
 	// Later steps of a chain come first. Otherwise the first step would take all room that its owner has.
-	slices.SortStableFunc(open, func(a, b *state.Sweep) int { return cmp.Compare(min(1, len(b.Sources)), min(1, len(a.Sources))) })
+	slices.SortStableFunc(open, func(a, b *state.Sweep) int {
+		return cmp.Compare(min(1, len(b.Sources)), min(1, len(a.Sources)))
+	})
 	troubles := map[string]trouble{}
 	for _, r := range open {
 		if t, hasTrouble := f.tend(ctx, r); hasTrouble {
@@ -120,8 +122,8 @@ func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
 	return f.startRows(ctx, r.Id, int(room))
 }
 
-// roomOf returns an owner's limit of jobs, 0 for none, and how many more jobs its sweeps may have. They leave a tenth of
-// the limit to its other jobs, which would otherwise be refused for as long as rows wait.
+// roomOf returns an owner's limit of jobs, 0 for none, and how many more jobs its sweeps may have. They leave a tenth
+// of the limit to its other jobs, which would otherwise be refused for as long as rows wait.
 func (s *Service) roomOf(owner string) (limit, room int64) {
 	limit, _ = s.cfg.Accounts.Limits(owner)
 	if limit == 0 {

@@ -17,7 +17,9 @@ import (
 // Requests name files by their SHA-256. A hash alone gives no access: the file must be an input of the owner already.
 
 // Missing returns those files that p must upload before a submit under a name can use them.
-func (s *Service) Missing(ctx context.Context, p auth.Principal, name string, files []content.File) ([]content.File, error) {
+func (s *Service) Missing(
+	ctx context.Context, p auth.Principal, name string, files []content.File,
+) ([]content.File, error) {
 	if err := s.allowNew(p, name); err != nil {
 		return nil, err
 	}
@@ -79,13 +81,16 @@ func (s *Service) Hold(ctx context.Context, p auth.Principal, name string, files
 		return err
 	}
 	_, err := whileChanged(ctx, func() (string, error) {
-		return s.hold(ctx, p, &command.HoldSweepFiles{Id: ids.NewSweep(s.cfg.WallClock()), Owner: p.Owner(), Name: name}, files)
+		to := &command.HoldSweepFiles{Id: ids.NewSweep(s.cfg.WallClock()), Owner: p.Owner(), Name: name}
+		return s.hold(ctx, p, to, files)
 	})
 	return err
 }
 
 // hold returns the id of the sweep.
-func (s *Service) hold(ctx context.Context, p auth.Principal, to *command.HoldSweepFiles, files []content.File) (string, error) {
+func (s *Service) hold(
+	ctx context.Context, p auth.Principal, to *command.HoldSweepFiles, files []content.File,
+) (string, error) {
 	id := to.Id
 	for some := range slices.Chunk(files, state.MaxHeldAtOnce) {
 		body := &command.HoldSweepFiles{Id: id, Owner: to.Owner, Name: to.Name}

@@ -106,7 +106,8 @@ func fileLabels(refs []string) []string {
 	common := commonFolder(paths)
 	below := func(p string) string { return strings.TrimPrefix(p, common) }
 	for _, label := range []func(string) string{
-		func(p string) string { return stem(path.Base(p)) }, path.Base, func(p string) string { return stem(below(p)) }, below,
+		func(p string) string { return stem(path.Base(p)) }, path.Base,
+		func(p string) string { return stem(below(p)) }, below,
 	} {
 		if labels, areApart := labelsBy(refs, paths, label); areApart {
 			return labels

@@ -25,8 +25,8 @@ const (
 	maxPlanSize = 256 << 20 // bytes
 )
 
-// plan is all that users have asked of a sweep. It is stored as JSON, so names and tags must stay. A plan never changes:
-// a submit or a retry stores the next one. Rows keep their places in it.
+// plan is all that users have asked of a sweep. It is stored as JSON, so names and tags must stay. A plan never
+// changes: a submit or a retry stores the next one. Rows keep their places in it.
 type plan struct {
 	Format   int                      `json:"format"`
 	Fixed    map[string][]item        `json:"fixed,omitempty"` // by the names of parameters, inputs and resources

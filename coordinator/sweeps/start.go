@@ -153,7 +153,8 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 		from.Job = source.stored(int(it.Row)).Job
 		request.Parameters[input] = []string{definition.ResultScheme + from.Job + "/" + it.Result}
 		if ended := source.Row(int(it.Row)); ended.Phase != uws.Completed && failure == "" {
-			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete", input, it.Text, source.Record.Name)
+			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete",
+				input, it.Text, source.Record.Name)
 			if failedBy = it.Sweep; ended.Job != "" {
 				failure += " (job " + ended.Job + ")"
 			}

@@ -138,7 +138,9 @@ func (s *Service) Wait(
 
 // List returns up to limit sweeps that were created before a time, the newest first: those of p, and those shared with
 // p. 0 is any time.
-func (s *Service) List(ctx context.Context, p auth.Principal, beforeUs int64, limit int) (all []*state.Sweep, err error) {
+func (s *Service) List(
+	ctx context.Context, p auth.Principal, beforeUs int64, limit int,
+) (all []*state.Sweep, err error) {
 	if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
 		return nil, err
 	}

@@ -79,7 +79,8 @@ func (p *plan) fileView(it item) userapi.SweepFile {
 func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	for _, p := range s.Definition.Parameters {
 		v := userapi.Parameter{Name: p.Name, Values: itemTexts(s.plan.Fixed[p.Name]), Secret: p.Secret, Unit: p.Unit}
-		isGiven := v.Values != nil || slices.ContainsFunc(s.plan.Secrets, func(given secret) bool { return given.Name == p.Name })
+		isGiven := v.Values != nil ||
+			slices.ContainsFunc(s.plan.Secrets, func(given secret) bool { return given.Name == p.Name })
 		if v.Default = !isGiven; v.Default && !p.Secret {
 			v.Values = p.Default
 		}

@@ -73,7 +73,10 @@ func (s *Sheet) columnNamed(name string) (Column, error) {
 	}
 	seconds := ofRow("core_seconds", func(r *Row) string { return strconv.FormatFloat(r.CoreSeconds, 'f', -1, 64) })
 	seconds.Type = command.Value_NUMBER
-	all := slices.Concat([]Column{{Name: "row", Cell: s.Name}, ofRow("failure", func(r *Row) string { return r.failureID })},
+	all := slices.Concat([]Column{
+		{Name: "row", Cell: s.Name},
+		ofRow("failure", func(r *Row) string { return r.failureID }),
+	},
 		s.Columns(), []Column{
 			ofRow("phase", func(r *Row) string { return string(r.Phase) }),
 			ofRow("reason", func(r *Row) string { return r.Reason }),

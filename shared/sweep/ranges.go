@@ -98,7 +98,7 @@ func steps(kind string, parts []string) ([]string, error) {
 	case count > MaxRows:
 		return nil, errTooMany
 	case kind == "log" && (a == 0 || b == 0 || a < 0 != (b < 0)):
-		return nil, errors.New("FROM and TO are the values themselves, not exponents; they must have the same sign and not be 0")
+		return nil, errors.New("FROM and TO are values, not exponents; they must have the same sign and not be 0")
 	}
 
 	values := []string{from.String()}

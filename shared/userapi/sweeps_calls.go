@@ -98,7 +98,8 @@ func (c *Client) WaitSweep(ctx context.Context, name string, update func(*Sweep,
 	lastAnswer, pause := time.Now(), retry.Backoff{First: time.Second, Max: 10 * time.Second}
 	for update(last, nil); !last.HasEnded(); update(last, err) {
 		next, delay := new(Sweep), gap
-		err = c.getJSON(ctx, sweepPath(last.ID), url.Values{"version": {strconv.FormatUint(last.Version, 10)}, "wait": {wait}}, next)
+		query := url.Values{"version": {strconv.FormatUint(last.Version, 10)}, "wait": {wait}}
+		err = c.getJSON(ctx, sweepPath(last.ID), query, next)
 		switch {
 		case err == nil && next.HasEnded():
 			last, delay = next, 0

@@ -253,8 +253,8 @@ is shorter. The table of a sweep stays when its files expire.`,
 func (a *App) sweepShareCommand() *cobra.Command {
 	var f shareFlags
 	cmd := a.sweepAction("share NAME", "Let others read a sweep",
-		`Let users or groups read a sweep, its table and all its jobs, also later ones. They can change nothing. Without flags,
-show who can read it. With --stop, the users or groups lose the right; without others, all do.`,
+		`Let users or groups read a sweep, its table and all its jobs, also later ones. They can change nothing. Without
+flags, show who can read it. With --stop, the users or groups lose the right; without others, all do.`,
 		`  consort sweep share scan --user bob --group radio
   consort sweep share scan --stop --user bob
   consort sweep share scan --stop`, 1,

@@ -198,10 +198,11 @@ func (s *sweepFiles) readRows(d *definition.Definition, path string) (*userapi.R
 
 	for column, name := range table.Columns {
 		for n, line := range table.Rows {
-			if d.Input(name) == nil || line.Cells[column] == "" || definition.ParseReference(line.Cells[column]).Kind != definition.FromID {
+			cell := line.Cells[column]
+			if d.Input(name) == nil || cell == "" || definition.ParseReference(cell).Kind != definition.FromID {
 				continue
 			}
-			found, err := findNextTo(path, strings.TrimPrefix(line.Cells[column], "@"))
+			found, err := findNextTo(path, strings.TrimPrefix(cell, "@"))
 			if err == nil {
 				line.Cells[column], err = s.add(name, found)
 			}
@@ -231,7 +232,9 @@ func findNextTo(table, path string) (string, error) {
 }
 
 // eachFile calls do for some files, several at once.
-func eachFile(ctx context.Context, files []*localFile, atOnce int, do func(context.Context, *localFile, io.ReaderAt) error) error {
+func eachFile(
+	ctx context.Context, files []*localFile, atOnce int, do func(context.Context, *localFile, io.ReaderAt) error,
+) error {
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(atOnce)
 	for _, f := range files {

@@ -111,8 +111,8 @@ func (a *App) sweepResultsCommand() *cobra.Command {
 	)
 	const anyNumber = 1000
 	get := a.sweepAction("get NAME [RESULT...]", "Fetch the results of all rows",
-		`Fetch the results of all completed rows of a sweep: all of them, or those that you name. Each row gets a folder with its
-name, such as out/night-17/catalogue.fits. Otherwise this is as "consort job results get": run it again to continue, or to
+		`Fetch the results of all completed rows of a sweep: all of them, or those that you name. Each row gets a folder
+with its name, such as out/night-17/catalogue.fits. As with "consort job results get", run it again to continue, or to
 add the rows that have completed since.`,
 		`  consort sweep results get nights -d out
   consort sweep results get nights catalogue -d out --where band=r`, anyNumber,
@@ -123,10 +123,13 @@ add the rows that have completed since.`,
 	get.Flags().BoolVar(&f.replace, "replace", false, "replace existing files and folders that have different content")
 	must(get.MarkFlagDirname("dir"))
 	addWhereFlag(get, &where)
-	return commandGroup("results", "Fetch the results of a sweep", "Fetch the files that the rows of a sweep have made.", get)
+	return commandGroup("results", "Fetch the results of a sweep",
+		"Fetch the files that the rows of a sweep have made.", get)
 }
 
-func (a *App) getSweepResults(ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags) error {
+func (a *App) getSweepResults(
+	ctx context.Context, c *userapi.Client, name string, results, where []string, f *getFlags,
+) error {
 	var rows []userapi.SweepRow
 	for row, err := range c.SweepRows(ctx, name, where) {
 		if err != nil {

@@ -170,7 +170,9 @@ func (a *App) sweepRequest(
 }
 
 // readFixed adds what applies to all rows to a submission. A file is "@" and its path.
-func (a *App) readFixed(cmd *cobra.Command, c *userapi.Client, f *sweepFlags, s *userapi.Submission, files *sweepFiles) (err error) {
+func (a *App) readFixed(
+	cmd *cobra.Command, c *userapi.Client, f *sweepFlags, s *userapi.Submission, files *sweepFiles,
+) (err error) {
 	if s.Settings, err = readSettingFlags(cmd); err != nil {
 		return err
 	}
@@ -240,7 +242,9 @@ func (a *App) warnAll(notes []string) {
 }
 
 // finishSweep reports a submit or a retry, and waits for the sweep if the user wants that.
-func (a *App) finishSweep(ctx context.Context, c *userapi.Client, change *userapi.SweepChange, wait bool, timeout time.Duration) error {
+func (a *App) finishSweep(
+	ctx context.Context, c *userapi.Client, change *userapi.SweepChange, wait bool, timeout time.Duration,
+) error {
 	a.warnAll(change.Notes)
 	name := change.Sweep.Name
 	a.notify("Sweep %s: %s.", name, changeText(change))
@@ -308,7 +312,8 @@ func firstJob(r *userapi.SubmitSweep, d *definition.Definition, change *userapi.
 	for name, texts := range values {
 		for _, text := range texts {
 			in := d.Input(name)
-			if in != nil && slices.Contains(in.From, definition.FromUpload) && definition.ParseReference(text).Kind == definition.FromID {
+			if in != nil && slices.Contains(in.From, definition.FromUpload) &&
+				definition.ParseReference(text).Kind == definition.FromID {
 				s.Uploads = append(s.Uploads, userapi.Upload{Input: name, FileName: text})
 			} else {
 				s.Fields = append(s.Fields, userapi.Field{Name: name, Value: text})
@@ -325,11 +330,11 @@ func (a *App) sweepRetryCommand() *cobra.Command {
 		cmd   *cobra.Command
 	)
 	cmd = a.sweepAction("retry NAME", "Give new jobs to the rows that failed",
-		`Give new jobs to the rows of a sweep that failed, were aborted or are HELD. Your jobs that failed only because of these
-rows get new jobs, too. The earlier jobs stay, with their logs and provenance.
+		`Give new jobs to the rows of a sweep that failed, were aborted or are HELD. Your jobs that failed only because of
+these rows get new jobs, too. The earlier jobs stay, with their logs and provenance.
 
--p and the other flags change values for these rows. The table shows them, and they are no difference when you submit the
-sweep again. With --where, only some of the rows are retried; "consort sweep table --help" explains it.`,
+-p and the other flags change values for these rows. The table shows them, and they are no difference when you submit
+the sweep again. With --where, only some of the rows are retried; "consort sweep table --help" explains it.`,
 		`  consort sweep retry scan
   consort sweep retry scan -p resource_memory=4GiB --where e_min=0.2
   consort sweep retry scan --duration 4h --wait`, 1,
@@ -337,7 +342,8 @@ sweep again. With --where, only some of the rows are retried; "consort sweep tab
 			var s userapi.Submission
 			var timeout time.Duration
 			settings, err := readSettingFlags(cmd)
-			err = errors.Join(err, f.check(cmd), flagDuration(cmd, "timeout", f.timeout, &timeout), addParameters(cmd, f.parameters, &s))
+			err = errors.Join(err, f.check(cmd), flagDuration(cmd, "timeout", f.timeout, &timeout),
+				addParameters(cmd, f.parameters, &s))
 			if err != nil {
 				return err
 			}

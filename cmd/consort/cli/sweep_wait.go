@@ -47,7 +47,9 @@ Exit status:
 }
 
 // waitForSweep returns the last state of a sweep, and an error unless all rows have completed. limit 0 is none.
-func (a *App) waitForSweep(ctx context.Context, c *userapi.Client, name string, limit time.Duration) (*userapi.Sweep, error) {
+func (a *App) waitForSweep(
+	ctx context.Context, c *userapi.Client, name string, limit time.Duration,
+) (*userapi.Sweep, error) {
 	ctx, cancel := withOptionalTimeout(ctx, limit)
 	defer cancel()
 	line := &sweepProgress{app: a, rewrites: isTerminal(a.Err)}

@@ -133,7 +133,8 @@ func (h *Handlers) getSweep(c *fiber.Ctx) error {
 	if err == nil && wait > 0 {
 		ctx, stop := request.ClientContext(c)
 		defer stop()
-		sheet, err = h.Sweeps.Wait(ctx, request.Principal(c), sheet.Record.Id, uint64(version), time.Duration(wait)*time.Second)
+		timeout := time.Duration(wait) * time.Second
+		sheet, err = h.Sweeps.Wait(ctx, request.Principal(c), sheet.Record.Id, uint64(version), timeout)
 	}
 	if err != nil {
 		return err
