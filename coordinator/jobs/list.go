@@ -36,6 +36,9 @@ type Query struct {
 	// file name of an input, or, with at least 8 characters, the start of its id or of the SHA-256 of an input or result.
 	// Inputs of Shared jobs are not searched.
 	Search string
+	// WithoutRows and Sweeps are those of state.ListQuery. Together they make a sweep one entry of a Page.
+	WithoutRows, Sweeps bool
+
 	Limit  int // List: 0 is all. Page: 0 is 50
 	Cursor string
 }
@@ -59,6 +62,7 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 		Limit:      q.Limit,
 		Cursor:     q.Cursor,
 	}
+	query.WithoutRows, query.Sweeps = q.WithoutRows, q.Sweeps
 	if readsAll && q.Owner != "" {
 		query.Owner = q.Owner
 	}

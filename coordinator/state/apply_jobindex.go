@@ -15,7 +15,7 @@ func indexedPart(j *Job) []byte {
 	if !isFinal(j) {
 		part.Owner, part.Definition, part.DefinitionVersion = j.Owner, j.Definition, j.DefinitionVersion
 		part.CreatedUs, part.QueuedUs, part.PlaceUs, part.NotBeforeUs = j.CreatedUs, j.QueuedUs, j.PlaceUs, j.NotBeforeUs
-		part.Priority, part.First, part.Waiting = j.Priority, j.First, j.Waiting
+		part.Priority, part.First, part.Waiting, part.Sweep = j.Priority, j.First, j.Waiting, j.Sweep
 	}
 	return encodeRecord(part)
 }

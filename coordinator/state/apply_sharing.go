@@ -72,6 +72,11 @@ func (l *Link) ValidAt(us int64) bool { return l.RevokedUs == 0 && us < l.Expire
 
 // shareJob changes the readers of a job. Package jobs checks that the new ones exist.
 func (t *tx) shareJob(c *command.ShareJob) *command.Result {
+	if j := t.job(c.Id); j.GetSweep() != "" && !j.SharedAlone && len(c.AddUsers)+len(c.AddGroups) > 0 {
+		after := proto.CloneOf(j)
+		after.SharedAlone = true
+		t.saveJob(j, after)
+	}
 	return t.changeSharing(c.Id, func(s *Sharing) *command.Result { return s.change(c) })
 }
 
@@ -102,7 +107,8 @@ func (s *Sharing) change(c *command.ShareJob) *command.Result {
 // the name of a deleted one could read them.
 func (t *tx) unshareWith(r Reader) bool {
 	const jobsAtOnce = 50
-	keys := t.storedKeys(prefixShared(r), jobsAtOnce)
+	keys := append(t.storedKeys(prefixShared(r), jobsAtOnce), t.storedKeys(partOfList(prefixShared(r), true), jobsAtOnce)...)
+	keys = keys[:min(len(keys), jobsAtOnce)]
 	for _, k := range keys {
 		result := t.shareJob(&command.ShareJob{Id: string(k[len(k)-ids.JobLen:]), RemoveGroups: []string{r.Name}})
 		if result.Code != command.Result_OK {

@@ -27,6 +27,7 @@ type ActiveJob struct {
 	Priority        int32 // among the jobs of its owner, greater is earlier
 	First           bool  // an operator has put it before the jobs of all owners
 	Waiting         bool  // for other jobs, so it is not in the queue
+	IsRow           bool  // of a sweep
 	NotBeforeUs     int64 // a retry waits until then
 	Epoch           uint64
 	AttemptOpen     bool
@@ -129,7 +130,7 @@ func activeOf(j *Job) *ActiveJob {
 		ID: j.Id, Owner: intern(j.Owner), Definition: intern(j.Definition), Version: intern(j.DefinitionVersion),
 		Phase: uws.Phase(intern(j.Phase)), CreatedUs: j.CreatedUs, QueuedUs: j.QueuedUs, NotBeforeUs: j.NotBeforeUs,
 		Epoch: j.Epoch, AttemptOpen: j.AttemptOpen, Site: intern(j.Site), RunLimitSeconds: j.RunLimitSeconds,
-		PlaceUs: j.PlaceUs, Priority: j.Priority, First: j.First, Waiting: j.Waiting,
+		PlaceUs: j.PlaceUs, Priority: j.Priority, First: j.First, Waiting: j.Waiting, IsRow: j.Sweep != "",
 	}
 }
 
@@ -228,7 +229,7 @@ func (x *jobIndex) list(q ListQuery, from int64, p uws.Phase, limit int) memoryS
 		if a.CreatedUs <= q.AfterUs || limit > 0 && len(found) == limit {
 			break
 		}
-		if q.Definition == "" || a.Definition == q.Definition {
+		if (q.Definition == "" || a.Definition == q.Definition) && !(a.IsRow && q.WithoutRows) {
 			found = append(found, a)
 		}
 	}

@@ -417,7 +417,7 @@ func indexKeys(j *Job) []key {
 	list := func(prefix key) { keys = append(keys, prefix.newest(j.CreatedUs).raw(j.Id)) }
 	if isFinal(j) {
 		for _, q := range []ListQuery{queries[0], queries[2], queries[3]} {
-			list(prefixPhase(q, j.Phase))
+			list(partOfList(prefixPhase(q, j.Phase), j.Sweep != ""))
 		}
 		list(prefixSearch(searchDefinition, j.Definition+"@"+j.DefinitionVersion))
 		list(prefixSearch(searchDefinition, j.Definition))
@@ -430,7 +430,7 @@ func indexKeys(j *Job) []key {
 		list(prefixComputed(j.Request))
 	}
 	for _, r := range j.Sharing.Readers() {
-		list(prefixShared(r))
+		list(partOfList(prefixShared(r), j.Sweep != "" && !j.SharedAlone))
 	}
 	if j.Sweep != "" {
 		keys = append(keys, prefixSweepJobs(j.Sweep).raw(j.Id))
@@ -439,7 +439,7 @@ func indexKeys(j *Job) []key {
 		return keys
 	}
 	for _, q := range queries {
-		list(prefixList(q))
+		list(partOfList(prefixList(q), j.Sweep != ""))
 	}
 	keys = append(keys, followerKeys(j)...)
 	if HasUnseenProblem(j) {

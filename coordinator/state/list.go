@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"consort/coordinator/state/scan"
+	"consort/shared/ids"
 	"consort/shared/uws"
 )
 
@@ -38,6 +39,11 @@ type ListQuery struct {
 	Filter func(*Job) (bool, error)
 	// LabelStart is how the labels begin that Filter accepts. With it, fewer jobs are read.
 	LabelStart string
+	// WithoutRows leaves out the jobs of the rows of sweeps, at no cost. SharedWith keeps those that were shared alone.
+	WithoutRows bool
+	// Sweeps adds sweeps to a Page. A sweep is in each phase that one of its rows has, and Search looks in its name.
+	// Site and Filter do not apply to sweeps.
+	Sweeps bool
 	// Limit is the greatest number of jobs; 0 for all.
 	Limit int
 	// Cursor continues the list after the job it was made from; empty starts with the newest job.
@@ -45,7 +51,9 @@ type ListQuery struct {
 }
 
 // Cursor returns the cursor that continues a list after j.
-func Cursor(j *Job) string { return cursorPrefix + strconv.FormatInt(j.CreatedUs, 36) }
+func Cursor(j *Job) string { return cursorAt(j.CreatedUs) }
+
+func cursorAt(createdUs int64) string { return cursorPrefix + strconv.FormatInt(createdUs, 36) }
 
 // cursorPrefix distinguishes a cursor from other text that is a number.
 const cursorPrefix = "c."
@@ -108,7 +116,8 @@ func (v *View) List(q ListQuery) iter.Seq2[*Job, error] {
 
 // JobPage is a part of a list.
 type JobPage struct {
-	Jobs []*Job // newest first
+	Jobs   []*Job   // newest first
+	Sweeps []*Sweep // likewise, if the query asks for them; they count for the limit
 	// Next is the cursor of the next page, empty at the end of the list. A page can have fewer jobs than the limit, or
 	// none, although there are more: the work for one page is limited.
 	Next string
@@ -129,24 +138,42 @@ func (v *View) Page(q ListQuery) (*JobPage, error) {
 	}
 	defer l.close()
 
-	page, last := new(JobPage), (*Job)(nil)
+	if q.Sweeps {
+		l.openSweeps(from)
+	}
+
+	page, lastUs := new(JobPage), int64(0)
 	for reads := 0; ; reads++ {
-		if newest, _, _ := l.newest(); newest == nil {
+		newest, createdUs, id := l.newest()
+		if newest == nil {
 			return page, nil
 		}
-		if len(page.Jobs) == max(q.Limit, 1) || reads == maxPageReads {
-			page.Next = Cursor(last)
+		if len(page.Jobs)+len(page.Sweeps) == max(q.Limit, 1) || reads == maxPageReads {
+			page.Next = cursorAt(lastUs)
 			return page, nil
 		}
-		if last, err = l.next(); err != nil {
-			return nil, err
+		lastUs = createdUs
+		add := l.addNextJob
+		if ids.ValidSweep(id) {
+			add = l.addNextSweep
 		}
-		if ok, err := l.accepts(last); err != nil {
+		if err := add(page); err != nil {
 			return nil, err
-		} else if ok {
-			page.Jobs = append(page.Jobs, last)
 		}
 	}
+}
+
+// addNextJob adds the next job to a page, if it belongs to the list.
+func (l *mergedList) addNextJob(page *JobPage) error {
+	j, err := l.next()
+	if err != nil {
+		return err
+	}
+	ok, err := l.accepts(j)
+	if ok {
+		page.Jobs = append(page.Jobs, j)
+	}
+	return err
 }
 
 // jobSource is a sequence of jobs, newest first.
@@ -197,7 +224,7 @@ func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList,
 	}
 	if len(q.SharedWith) > 0 {
 		for _, with := range q.SharedWith {
-			l.sources = append(l.sources, openKeySource(l.Txn, prefixShared(with), from, q.AfterUs))
+			l.openParts(prefixShared(with), from)
 		}
 		return l, nil
 	}
@@ -214,10 +241,10 @@ func (s *Store) openList(q ListQuery, from int64, activeLimit int) (*mergedList,
 	}
 	l.sources = active
 	if len(q.Phases) == 0 {
-		l.sources = append(l.sources, openKeySource(l.Txn, prefixList(q), from, q.AfterUs))
+		l.openParts(prefixList(q), from)
 	}
 	for _, name := range endedPhases {
-		l.sources = append(l.sources, openKeySource(l.Txn, prefixPhase(q, name), from, q.AfterUs))
+		l.openParts(prefixPhase(q, name), from)
 	}
 	return l, nil
 }
@@ -246,8 +273,8 @@ func (l *mergedList) accepts(j *Job) (bool, error) {
 func (l *mergedList) matches(j *Job) bool {
 	q := &l.query
 	switch {
-	case j.Deleted, !q.hasOwner(j), q.Definition != "" && j.Definition != q.Definition,
-		q.Site != "" && j.Site != q.Site,
+	case j.Deleted, !q.hasOwner(j.Owner), q.Definition != "" && j.Definition != q.Definition,
+		q.Site != "" && j.Site != q.Site, q.WithoutRows && j.Sweep != "" && !(j.SharedAlone && len(q.SharedWith) > 0),
 		len(q.Phases) == 0 && isArchived(j) && !l.searchesID(j.Id), len(q.Phases) > 0 && !slices.Contains(q.Phases, j.Phase),
 		q.Search != "" && len(l.search) == 0: // only punctuation, which no job has
 		return false
@@ -261,12 +288,12 @@ func (l *mergedList) matches(j *Job) bool {
 	return !slices.ContainsFunc(l.search, func(s searchWord) bool { return !s.matches(j, words) })
 }
 
-// hasOwner reports whether the list has jobs of the owner of j.
-func (q *ListQuery) hasOwner(j *Job) bool {
+// hasOwner reports whether the list has jobs of an owner.
+func (q *ListQuery) hasOwner(owner string) bool {
 	if len(q.SharedWith) > 0 {
-		return j.Owner != q.Owner // who can be a member of the group
+		return owner != q.Owner // who can be a member of the group
 	}
-	return q.AllOwners || j.Owner == q.Owner
+	return q.AllOwners || owner == q.Owner
 }
 
 // searchesID reports whether the search has the full id of a job.
@@ -300,14 +327,9 @@ func (l *mergedList) newest() (source jobSource, createdUs int64, id string) {
 
 // next returns the newest job of all sources, nil at the end.
 func (l *mergedList) next() (*Job, error) {
-	source, newestUs, newestID := l.newest()
-	if source == nil {
+	newestID := l.takeNewest()
+	if newestID == "" {
 		return nil, nil
-	}
-	for _, s := range l.sources {
-		for us, _, ok := s.first(); ok && us == newestUs; us, _, ok = s.first() { // a search may find a job twice
-			s.advance()
-		}
 	}
 
 	j := new(Job)
@@ -316,6 +338,17 @@ func (l *mergedList) next() (*Job, error) {
 		err = fmt.Errorf("%w: job %s is in a list but has no record", ErrCorrupt, newestID)
 	}
 	return j, err
+}
+
+// takeNewest removes the newest job from all sources and returns its id; "" at the end.
+func (l *mergedList) takeNewest() string {
+	_, newestUs, newestID := l.newest()
+	for _, s := range l.sources {
+		for us, _, ok := s.first(); ok && us == newestUs; us, _, ok = s.first() { // a search may find a job twice
+			s.advance()
+		}
+	}
+	return newestID
 }
 
 // memorySource has jobs of the job index.

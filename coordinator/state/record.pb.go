@@ -490,7 +490,8 @@ type Job struct {
 	Row           string   `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
 	Replaces      string   `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
 	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
-	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"` // the job or sweep whose failure is the only reason why this job is in ERROR
+	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
+	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -922,6 +923,13 @@ func (x *Job) GetFailedBy() string {
 		return x.FailedBy
 	}
 	return ""
+}
+
+func (x *Job) GetSharedAlone() bool {
+	if x != nil {
+		return x.SharedAlone
+	}
+	return false
 }
 
 type Failure struct {
@@ -4022,7 +4030,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xac\x0e\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xd0\x0e\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -4095,7 +4103,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\breplaces\x18\xad\x01 \x01(\tR\breplaces\x12 \n" +
 	"\vreplaced_by\x18\xae\x01 \x01(\tR\n" +
 	"replacedBy\x12\x1c\n" +
-	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedByJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
+	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
+	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAloneJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"\xc4\x03\n" +

@@ -264,7 +264,7 @@ func (r *wordReader) wordsLike(word *searchWord) (lists wordLists, few bool) {
 		if word.matchesCode(name) {
 			ofCode := r.query
 			ofCode.Definition = name
-			lists.codes = append(lists.codes, prefixList(ofCode))
+			lists.codes = append(lists.codes, prefixList(ofCode), partOfList(prefixList(ofCode), true))
 		}
 	}
 	for _, start := range word.starts {
@@ -276,7 +276,7 @@ func (r *wordReader) wordsLike(word *searchWord) (lists wordLists, few bool) {
 			lists.words = append(lists.words, r.nextWord())
 		}
 	}
-	return lists, len(lists.codes) <= maxMergedCodes
+	return lists, len(lists.codes) <= 2*maxMergedCodes // each code has two lists
 }
 
 // nextWord returns the jobs of the word at whose first key the iterator is, and moves to the next word.

@@ -12,6 +12,8 @@ const (
 	sweepRow       = 'w' // id u32:index                SweepRow
 	sweepChange    = 'c' // id u64:version u32:index    rows by their last change
 	sweepJob       = 'j' // id id:job                   all its jobs that are not deleted, also replaced ones
+	sweepListedAll = 'a' // ^u64:created id             visible sweeps of all owners
+	sweepRowList   = 'x' // key of a list of jobs       the jobs of rows that belong to that list; see partOfList
 )
 
 // The kinds of holderSweep.
@@ -57,7 +59,8 @@ func sweepIndexKeys(s *Sweep) (keys []key) {
 	if !s.IsVisible() {
 		return keys
 	}
-	keys = append(keys, prefixSweeps(s.Owner).newest(s.CreatedUs).raw(s.Id))
+	keys = append(keys, prefixSweeps(s.Owner).newest(s.CreatedUs).raw(s.Id),
+		sweepKey(sweepListedAll).newest(s.CreatedUs).raw(s.Id))
 	for _, r := range s.Sharing.Readers() {
 		keys = append(keys, prefixSharedSweeps(r).newest(s.CreatedUs).raw(s.Id))
 	}

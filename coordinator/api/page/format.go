@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"math"
@@ -42,13 +43,8 @@ func PhaseWord(phase string) string {
 	return phase
 }
 
-// JobTitle returns the label of a job, or the name of its code.
-func JobTitle(j *state.Job) string {
-	if j.Label != "" {
-		return j.Label
-	}
-	return j.Definition
-}
+// JobTitle returns the name of a job's row in a sweep, its label, or the name of its code.
+func JobTitle(j *state.Job) string { return cmp.Or(j.Row, j.Label, j.Definition) }
 
 // Duration returns a duration with its two largest units, for example "5 min 12 s".
 func Duration(d time.Duration) string {

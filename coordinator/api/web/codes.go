@@ -123,14 +123,20 @@ func (h *Handlers) newOverview(c *fiber.Ctx) (*overview, error) {
 func (o *overview) load(ctx context.Context) (*codesPage, error) {
 	p := &codesPage{URL: o.root + "/", JobsURL: o.root + "/jobs"}
 	active, err := o.Jobs.Page(ctx, o.user, jobs.Query{
-		Owner: o.user.Owner(), Limit: maxAttention,
+		Owner: o.user.Owner(), Limit: maxAttention, WithoutRows: true, Sweeps: true,
 		Phases: []string{string(uws.Queued), string(uws.Executing), string(uws.Suspended)},
 	})
 	if err != nil {
 		return nil, err
 	}
+	for _, s := range active.Sweeps {
+		p.Running = append(p.Running, o.sweepAttention(s))
+	}
 	for _, j := range active.Jobs {
 		p.Running = append(p.Running, o.attention(j))
+	}
+	if p.Failed, err = o.failedSweeps(ctx); err != nil {
+		return nil, err
 	}
 	failed, err := o.Jobs.UnseenProblems(ctx, o.user, maxAttention)
 	for _, j := range failed {

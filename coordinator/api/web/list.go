@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"html/template"
+	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -61,14 +63,14 @@ type tab struct {
 	Current    bool
 }
 
-// row is a job in a list.
+// row is a job or a sweep in a list.
 type row struct {
 	Phase, ID, ShortID, URL, Title string
 	Code, Site, Owner              string
 	Created                        time.Time
 	Waited, Ran                    template.HTML
-	Outcome                        string
-	Failed, CanChange              bool
+	Input, Outcome                 string
+	Failed, CanChange, IsSweep     bool
 }
 
 // emptyList says why a list has no jobs.
@@ -160,7 +162,7 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := l.Jobs.Page(ctx, l.user, query)
+	found, err := l.Jobs.Page(ctx, l.user, withSweeps(query))
 	if err != nil {
 		return nil, err
 	}
@@ -172,6 +174,7 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 	if p.Rows, err = l.rows(found.Jobs); err != nil {
 		return nil, err
 	}
+	p.Rows = l.addSweeps(p.Rows, found.Sweeps)
 	if found.Next != "" {
 		p.Older = l.filters.with("cursor", found.Next).address()
 	}
@@ -222,19 +225,35 @@ func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
 // rows returns what the list shows of jobs. Completed ones have the values that their user gave, because these
 // distinguish the runs of a code.
 func (l *jobList) rows(list []*state.Job) ([]row, error) {
-	given, err := l.Jobs.Given(list)
+	given, err := l.Jobs.Given(l.user, list)
 	if err != nil {
 		return nil, err
 	}
 	var rows []row
 	for _, j := range list {
 		r := l.row(j)
+		r.Input = filesText(given[j.Id].Files)
 		if uws.Phase(j.Phase) == uws.Completed || r.Outcome == "" {
-			r.Outcome = valuesText(given[j.Id])
+			r.Outcome = valuesText(given[j.Id].Parameters)
 		}
 		rows = append(rows, r)
 	}
 	return rows, nil
+}
+
+// filesText returns the files of an input as one line, such as "night-1.fits and 39 more".
+func filesText(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	first := names[0]
+	if address, err := url.Parse(first); err == nil && address.Host != "" {
+		first = path.Base(address.Host + address.Path)
+	}
+	if len(names) > 1 {
+		return first + " and " + page.Number(int64(len(names)-1)) + " more"
+	}
+	return first
 }
 
 // maxValues is the length in characters of the values in a list.

@@ -20,9 +20,11 @@ import (
 //	NAME.from            the chosen source of an input
 //	NAME.url, NAME.ref   files of an input, one on each line
 //	NAME.job             results chosen from a list
+//	NAME.search          words by which that list is made; NAME.searched has those of the list in the form
 //	NAME.keep            files that the form has already: a reference, or an encrypted upload
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
+//	form.do              the button, if it is not Run: search, count, or enter for the Enter key
 //	form.user            who opened the form; empty for anonymous
 
 // answers are what a form contains, as the user entered it.
@@ -33,6 +35,7 @@ type answers struct {
 	typed    map[string]string    // settings, by their field
 	settings setting.Values       // those of them that can be read
 	problems []definition.Problem // of what the form alone understands
+	button   string               // form.do
 	request  jobs.Request         // made from all of them
 }
 
@@ -43,6 +46,7 @@ func (f *codeForm) read(form *request.Form) *answers {
 		typed: map[string]string{},
 	}
 	form.TakeAll("PHASE")
+	a.button = last(form.TakeAll("form.do"))
 	f.readSettings(a, form)
 	for i := range f.code.Inputs {
 		a.inputs[f.code.Inputs[i].Name] = f.readInput(a, &f.code.Inputs[i], form)
@@ -57,6 +61,16 @@ func (f *codeForm) read(form *request.Form) *answers {
 	}
 	a.request = f.request(a)
 	return a
+}
+
+// onlySearches reports whether the user wants the form again, with other results to choose from.
+func (a *answers) onlySearches() bool {
+	for _, answer := range a.inputs {
+		if answer.hasNewSearch && a.button != "" {
+			return true
+		}
+	}
+	return a.button == "search"
 }
 
 func (f *codeForm) readParameter(a *answers, p *definition.Parameter, form *request.Form) {

@@ -123,6 +123,9 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	if len(users) > 0 && users[0] != f.user.Owner() {
 		return f.sendForeign(c, a, key, users[0])
 	}
+	if a.onlySearches() {
+		return f.send(c, a, a.problems, key)
+	}
 	if problems := append(a.problems, f.check(a, true)...); len(problems) > 0 {
 		c.Status(http.StatusUnprocessableEntity)
 		return f.send(c, a, problems, key)
@@ -150,7 +153,7 @@ func (f *codeForm) sendForeign(c *fiber.Ctx, a *answers, key, user string) error
 	if user != "" {
 		why = "your login as " + user + " has ended; log in again in another tab, then run this form again"
 	}
-	content := f.page(a, []definition.Problem{{Why: why}}, f.findResults())
+	content := f.page(a, []definition.Problem{{Why: why}}, f.findResults(a, false))
 	content.Key, content.User = key, user
 	if user == "" {
 		content.User = f.user.Owner()
@@ -165,7 +168,8 @@ func (h *Handlers) postPreview(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.pages.SendPart(c, "form", "preview", f.page(f.read(form), nil, nil))
+	a := f.read(form)
+	return h.pages.SendPart(c, "form", "preview", f.page(a, nil, f.findResults(a, true)))
 }
 
 // check returns what is wrong with the answers. With complete, missing values are wrong too.
@@ -210,7 +214,7 @@ func (f *codeForm) requestKey(formKey string, r jobs.Request) (string, error) {
 }
 
 func (f *codeForm) send(c *fiber.Ctx, a *answers, problems []definition.Problem, key string) error {
-	content := f.page(a, problems, f.findResults())
+	content := f.page(a, problems, f.findResults(a, false))
 	content.Key, content.User = key, f.user.Owner()
 	content.IsPublic = f.user.Anonymous && request.GetInfo(c).CanLogin
 	return f.pages.Send(c, "form", page.Page{Title: "Run " + f.code.Title, Section: "codes", Content: content})

@@ -1,7 +1,6 @@
 package codeform
 
 import (
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +34,9 @@ type inputAnswer struct {
 	uploads []jobs.Upload
 	unsent  []string                       // names of files that the user has chosen, but that are not sent yet
 	texts   map[definition.Source][]string // references by their source
+
+	search       string // for results of earlier jobs
+	hasNewSearch bool   // the list of results in the form is that of another search
 }
 
 // keptFile is a file that the form has already: an upload, or a file of an earlier job.
@@ -61,6 +63,8 @@ func (f *codeForm) readInput(a *answers, in *definition.Input, form *request.For
 		from: last(form.TakeAll(in.Name + ".from")), unsent: nonEmpty(form.TakeAll(in.Name + ".file")),
 		texts: map[definition.Source][]string{},
 	}
+	answer.search = strings.TrimSpace(last(form.TakeAll(in.Name + ".search")))
+	answer.hasNewSearch = answer.search != last(form.TakeAll(in.Name+".searched"))
 	for _, value := range form.TakeAll(in.Name + ".keep") {
 		kept, ok := f.readKept(in, value)
 		if !ok {
@@ -239,62 +243,6 @@ func (f *codeForm) earlierLabel(input, reference string) string {
 	return ""
 }
 
-// recentResults is how many jobs are searched for results that an input can use.
-const recentResults = 20
-
-// findResults returns results of the user's newest jobs, for each input that can use some.
-func (f *codeForm) findResults() map[string][]choice {
-	found := map[string][]choice{}
-	takesResults := func(in definition.Input) bool { return slices.Contains(in.From, definition.FromJob) }
-	if !slices.ContainsFunc(f.code.Inputs, takesResults) {
-		return found
-	}
-	newest, err := f.Jobs.Page(f.ctx, f.user, jobs.Query{Phases: []string{"COMPLETED"}, Limit: recentResults})
-	if err != nil {
-		return found // the user can still type a reference
-	}
-	for _, head := range newest.Jobs {
-		j, err := f.Jobs.Get(f.ctx, f.user, "", head.Id)
-		if err != nil || j.Results == nil {
-			continue
-		}
-		for _, in := range f.code.Inputs {
-			for _, out := range j.Results.Outputs {
-				if takesResults(in) && canUse(f.code.Format, &in, out) {
-					reference := definition.ResultScheme + j.Id + "/" + out.Id
-					title := resultLabel(out) + " of " + page.JobTitle(head)
-					found[in.Name] = append(found[in.Name], choice{Value: reference, Title: title})
-				}
-			}
-		}
-	}
-	return found
-}
-
-func resultLabel(out *command.Output) string {
-	if out.Folder {
-		return fileLabel(out.FileName+"/", out.Size)
-	}
-	if out.Collection {
-		return out.Id
-	}
-	return fileLabel(path.Base(out.FileName), out.Size)
-}
-
-// canUse reports whether an input can use a result: its content type, without parameters such as charset, and its number
-// of files. From format 2, every input takes a collection. The type of a folder is not known, so it always fits.
-func canUse(format int, in *definition.Input, out *command.Output) bool {
-	kind := func(t string) string {
-		t, _, _ = strings.Cut(t, ";")
-		return strings.ToLower(strings.TrimSpace(t))
-	}
-	if out.Folder {
-		return format >= 2
-	}
-	hasType := slices.ContainsFunc(in.ContentType, func(t string) bool { return kind(t) == kind(out.ContentType) })
-	return (hasType || len(in.ContentType) == 0) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
-}
-
 // folderInput returns the name of the first input for which users may have a folder, or "". An input that asks for a
 // known type of file, such as CSV, is not meant for one.
 func folderInput(d *definition.Definition) string {
@@ -314,13 +262,14 @@ type inputField struct {
 	Kept                   []choice
 	Upload, URL, Job       bool // the controls that are shown
 	URLs, References       string
-	Results                []choice
+	Search                 string
+	Results                *resultList // nil: a preview leaves the list as it is
 	Accept                 string
 	MaxSize                int64
 	Error                  string
 }
 
-func (answer *inputAnswer) field(in *definition.Input, results []choice, problem string) inputField {
+func (answer *inputAnswer) field(in *definition.Input, results *resultList, problem string) inputField {
 	has := func(s definition.Source) bool { return slices.Contains(in.From, s) }
 	shown := inputField{
 		ID: fieldID(in.Name), Name: in.Name, Title: in.Title, About: aboutInput(in),
@@ -328,7 +277,7 @@ func (answer *inputAnswer) field(in *definition.Input, results []choice, problem
 		Upload: has(definition.FromUpload), URL: has(definition.FromURL), Job: has(definition.FromJob),
 		URLs:   strings.Join(answer.texts[definition.FromURL], "\n"),
 		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
-		Error: problem,
+		Search: answer.search, Error: problem,
 	}
 	for _, k := range answer.kept {
 		shown.Kept = append(shown.Kept, choice{k.value, k.label, true})
@@ -337,10 +286,7 @@ func (answer *inputAnswer) field(in *definition.Input, results []choice, problem
 	// References to results in the list are chosen there, the others are in the text field.
 	var typed []string
 	for _, reference := range answer.texts[definition.FromJob] {
-		i := slices.IndexFunc(results, func(c choice) bool { return c.Value == reference })
-		if i >= 0 {
-			results[i].Chosen = true
-		} else {
+		if !results.choose(reference) {
 			typed = append(typed, reference)
 		}
 	}

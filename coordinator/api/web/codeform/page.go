@@ -71,7 +71,7 @@ type field struct {
 }
 
 // page returns the page for some answers. results are what each input can use from earlier jobs.
-func (f *codeForm) page(a *answers, problems []definition.Problem, results map[string][]choice) *formPage {
+func (f *codeForm) page(a *answers, problems []definition.Problem, results map[string]*resultList) *formPage {
 	p := &formPage{
 		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/",
 		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),

@@ -3,6 +3,7 @@
 //	codeform.go  the steps: show the form, check it, create the job
 //	answers.go   what the user has entered
 //	inputs.go    the files of a job: uploads, addresses, results of earlier jobs
+//	results.go   the lists of results from which the user chooses
 //	page.go      what the page shows
 //	program.go   the same request for curl, Python and the command line
 //	kept.go      what a form keeps of uploads and secrets when it is shown again

@@ -1,0 +1,61 @@
+package page
+
+import (
+	"strings"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/state"
+	"consort/shared/uws"
+)
+
+// SweepPath returns the address of the page of a sweep. Only its owner can use its name alone.
+func SweepPath(root, user string, s *state.Sweep) string {
+	if s.Owner == user {
+		return root + request.EscapePath("sweeps", s.Name)
+	}
+	return root + request.EscapePath("sweeps", s.Id)
+}
+
+// RowCount is the number of rows of a sweep that are in a phase.
+type RowCount struct {
+	Phase uws.Phase
+	Rows  int
+}
+
+// String returns a count such as "12 failed".
+func (c RowCount) String() string {
+	return Number(int64(c.Rows)) + " " + strings.ToLower(PhaseWord(string(c.Phase)))
+}
+
+// RowCounts returns the phases in which a sweep has rows, those that have ended first.
+func RowCounts(s *state.Sweep) (counts []RowCount) {
+	add := func(phase uws.Phase, rows uint32) {
+		if rows > 0 {
+			counts = append(counts, RowCount{phase, int(rows)})
+		}
+	}
+	add(uws.Completed, s.Counts.GetCompleted())
+	add(uws.Error, s.Counts.GetFailed())
+	add(uws.Aborted, s.Counts.GetAborted())
+	add(uws.Held, s.Counts.GetHeld())
+	add(uws.Executing, s.Counts.GetRunning())
+	add(uws.Queued, s.Counts.GetQueued()+s.WithoutJob())
+	return counts
+}
+
+// SweepProgress returns the counts of a sweep as one line, such as "150 completed, 12 failed".
+func SweepProgress(s *state.Sweep) string {
+	var texts []string
+	for _, c := range RowCounts(s) {
+		texts = append(texts, c.String())
+	}
+	return strings.Join(texts, ", ")
+}
+
+// Count returns a number with a noun, such as "1 row" or "2 rows".
+func Count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return Number(int64(n)) + " " + noun
+}

@@ -1,0 +1,69 @@
+package web
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/uws"
+)
+
+// withSweeps returns a query in which a sweep is one line in place of the jobs of its rows. A search finds both. Filters
+// for what only jobs have find only jobs.
+func withSweeps(q jobs.Query) jobs.Query {
+	q.Sweeps = q.Site == "" && q.Label == "" && q.Input == "" && q.Version == "" && len(q.Parameters) == 0
+	q.WithoutRows = q.Sweeps && q.Search == ""
+	return q
+}
+
+// addSweeps puts sweeps between the jobs of a list.
+func (l *jobList) addSweeps(rows []row, sweeps []*state.Sweep) []row {
+	for _, s := range sweeps {
+		r := row{
+			Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
+			URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
+			Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
+			Input: s.Varies, Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
+		}
+		if l.allOwners() || s.Owner != l.user.Owner() {
+			r.Owner = s.Owner
+		}
+		rows = append(rows, r)
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return b.Created.Compare(a.Created) })
+	return rows
+}
+
+// attentionTime is for how long the first page shows a sweep that has ended with failed rows.
+const attentionTime = 3 * 24 * time.Hour
+
+// failedSweeps returns the user's sweeps that have ended lately with rows that failed or are held.
+func (o *overview) failedSweeps(ctx context.Context) (failed []attention, err error) {
+	found, err := o.Jobs.Page(ctx, o.user, jobs.Query{
+		Owner: o.user.Owner(), Phases: []string{string(uws.Error), string(uws.Held)}, WithoutRows: true, Sweeps: true,
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range found.Sweeps {
+		if !s.HasWork() && time.Since(time.UnixMicro(s.EndedUs)) < attentionTime && len(failed) < maxAttention {
+			failed = append(failed, o.sweepAttention(s))
+		}
+	}
+	return failed, nil
+}
+
+// sweepAttention returns what the first page shows of a sweep.
+func (o *overview) sweepAttention(s *state.Sweep) attention {
+	a := attention{
+		Phase: string(s.Phase()), URL: page.SweepPath(o.root, o.user.Owner(), s), Title: s.Name,
+		Reason: page.SweepProgress(s),
+	}
+	if s.HasWork() {
+		a.Since = page.Since(time.UnixMicro(s.ResumedUs))
+	}
+	return a
+}

@@ -1,0 +1,79 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"consort/shared/uws"
+)
+
+// partOfList returns the prefix of a part of a list of jobs. The jobs of the rows of sweeps have a part of their own,
+// so that a list without them does not have to skip them.
+func partOfList(list key, rows bool) key {
+	if rows {
+		return sweepKey(sweepRowList).bytes(list)
+	}
+	return list
+}
+
+// openParts adds the parts of a list of jobs that the query wants to the sources.
+func (l *mergedList) openParts(list key, from int64) {
+	l.sources = append(l.sources, openKeySource(l.Txn, list, from, l.query.AfterUs))
+	if !l.query.WithoutRows {
+		l.sources = append(l.sources, openKeySource(l.Txn, partOfList(list, true), from, l.query.AfterUs))
+	}
+}
+
+// openSweeps adds the lists of sweeps to the sources. Their keys end like those of jobs.
+func (l *mergedList) openSweeps(from int64) {
+	q := &l.query
+	if q.BeforeUs > 0 {
+		from = min(from, q.BeforeUs)
+	}
+	var lists []key
+	switch {
+	case len(q.SharedWith) > 0:
+		for _, with := range q.SharedWith {
+			lists = append(lists, prefixSharedSweeps(with))
+		}
+	case q.AllOwners:
+		lists = []key{sweepKey(sweepListedAll)}
+	default:
+		lists = []key{prefixSweeps(q.Owner)}
+	}
+	for _, list := range lists {
+		l.sources = append(l.sources, openKeySource(l.Txn, list, from, q.AfterUs))
+	}
+}
+
+// addNextSweep adds the next sweep to a page, if it belongs to the list.
+func (l *mergedList) addNextSweep(page *JobPage) error {
+	q, s := &l.query, new(Sweep)
+	found, err := readRecord(l.Txn, keySweep(l.takeNewest()), s)
+	if found && q.hasOwner(s.Owner) && (q.Definition == "" || q.Definition == s.Definition) &&
+		(len(q.Phases) == 0 || slices.ContainsFunc(q.Phases, s.hasRowsIn)) && s.hasWords(q.Search) {
+		page.Sweeps = append(page.Sweeps, s)
+	}
+	return err
+}
+
+func (s *Sweep) hasRowsIn(phase string) bool {
+	switch uws.Phase(phase) {
+	case uws.Archived:
+		return s.Expired
+	case uws.Suspended: // these rows count as running
+		return false
+	case uws.Queued:
+		return s.WithoutJob()+s.Counts.GetQueued() > 0
+	}
+	n := s.Counts.counter(phase)
+	return n != nil && *n > 0
+}
+
+// hasWords reports whether all words of a search are in the name, the code or the id of a sweep.
+func (s *Sweep) hasWords(search string) bool {
+	text := strings.ToLower(s.Name + " " + s.Definition)
+	return !slices.ContainsFunc(strings.Fields(strings.ToLower(search)), func(word string) bool {
+		return word != s.Id && !strings.Contains(text, word)
+	})
+}
