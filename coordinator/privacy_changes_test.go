@@ -75,6 +75,12 @@ var changes = map[route][]string{
 	{"POST", "/account/tokens"}:                   {"name=mine&scope=all&days=0"}, // refused: a new token of the caller is a change, too
 	{"POST", "/jobs/:id/run"}:                     {""},
 
+	{"POST", "/sweeps/:name/retry"}:  {""},
+	{"POST", "/sweeps/:name/abort"}:  {""},
+	{"POST", "/sweeps/:name/delete"}: {""},
+	{"POST", "/sweeps/:name/keep"}:   {"until=2030-01-01"},
+	{"POST", "/sweeps/:name/share"}:  {"user=bob"},
+
 	{"POST", "/publish/:code/sites"}:                    {"grant=paris"},
 	{"POST", "/publish/:code/delete"}:                   {""},
 	{"DELETE", "/api/v1/definitions/:name"}:             {""},

@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/api/web/authorpage"
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/jobpage"
+	"consort/coordinator/api/web/sweeppage"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/openid"
@@ -75,23 +76,29 @@ func (s *Server) pages(guard *auth.Guard) ([]api.RouteGroup, error) {
 	}
 	form, err := codeform.New(codeform.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
-		FormKey: s.secret.Key("forms"),
+		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a code: %w", err)
 	}
 	job, err := jobpage.New(jobpage.Config{
 		Jobs: s.jobs, Sites: s.sites, Scheduler: s.scheduler, Provenance: s.Provenance, Guard: guard, Feeds: feeds,
-		LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
+		Sweeps: s.sweeps, LinkKey: s.secret.Key("links"), Logger: s.cfg.Logger.With("part", "pages"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a job: %w", err)
+	}
+	sweep, err := sweeppage.New(sweeppage.Config{
+		Sweeps: s.sweeps, Jobs: s.jobs, Guard: guard, Feeds: feeds, LinkKey: s.secret.Key("links to tables"),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("page of a sweep: %w", err)
 	}
 	authors, err := authorpage.New(s.definitions, s.scheduler)
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}
-	return []api.RouteGroup{lists, form, job, authors}, nil // lists is first: its /jobs/live also matches /jobs/:id
+	return []api.RouteGroup{lists, form, job, sweep, authors}, nil // lists is first: its /jobs/live also matches /jobs/:id
 }
 
 // openID returns the providers at which users can log in.

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createRequire } from "node:module";
 import { play } from "./browser.mjs";
-import { abort, run, servers, submit, sunspotsFile, waitFor } from "./jobs.mjs";
+import { abort, run, runSweep, servers, submit, sunspotsFile, waitFor } from "./jobs.mjs";
 
 const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const standard = { type: "tag", values: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
@@ -16,6 +16,10 @@ const colours = ["color-contrast", "link-in-text-block"];
 async function makeJobs() {
   const completed = await run("periodogram", { series: await sunspotsFile(), RUNID: "Sunspots 1700–2008" });
   const failed = await waitFor(await submit("probe", { fail: "true", RUNID: "x".repeat(64) }), "ERROR");
+  const sweep = await runSweep({ // one row fails, and its name cannot be broken into words
+    name: "s".repeat(64), definition: "periodogram", values: { series: [`consort:${completed.id}/cleaned`] },
+    rows: { columns: ["row", "max_period"], rows: [{ cells: ["good", "50"] }, { cells: ["r".repeat(64), "1"] }] },
+  });
   const running = await waitFor(await submit("probe", { seconds: "900" }), "EXECUTING");
   const waiting = await submit("gpu");
   const pages = {
@@ -25,6 +29,8 @@ async function makeJobs() {
     "confirm": `/jobs/confirm?do=delete&job=${completed.id}&job=${failed.id}`,
     "completed": completed.path, "failed": failed.path, "running": running.path, "waiting": waiting.path,
     "filters": "/jobs?param=fail=true", "publish": "/publish", "version": "/publish/probe",
+    "sweep": `/sweeps/${sweep.id}`, "retry": `/sweeps/${sweep.id}/retry`,
+    "form of a sweep": `/codes/periodogram?from=${sweep.id}&min_period.vary=on&min_period.list=2,3&form.name=next`,
     "not found": "/nothing",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
@@ -42,6 +48,7 @@ async function violations(page, runOnly = standard) {
 async function tooWide(page) {
   await page.setViewportSize({ width: 360, height: 740 });
   const found = await page.evaluate(() => {
+    for (const ran of document.querySelectorAll(".jobs td.num")) ran.textContent = "59 min 59 s"; // the widest time
     if (document.documentElement.scrollWidth <= innerWidth) return [];
     const wide = [...document.body.querySelectorAll("*")].filter((e) => e.getBoundingClientRect().right > innerWidth);
     return ["a phone scrolls sideways", ...wide.slice(-3).map((e) => e.outerHTML.slice(0, 200))];

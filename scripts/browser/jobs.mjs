@@ -59,3 +59,17 @@ export async function abort(job) {
   await fetch(`${job.url}/phase`, { method: "POST", headers: headersOf(job.user), body, redirect: "manual" });
   return waitFor(job, "ABORTED");
 }
+
+/** runSweep runs a sweep until it has ended, and returns it. request is the body of POST /api/v1/sweeps. */
+export async function runSweep(request) {
+  const api = `${servers.open}/api/v1/sweeps`;
+  const headers = { "Content-Type": "application/json" };
+  const answer = await fetch(api, { method: "POST", headers, body: JSON.stringify(request) });
+  if (!answer.ok) throw new Error(`submit ${request.name}: ${answer.status} ${await answer.text()}`);
+  let { sweep } = await answer.json();
+  for (const deadline = Date.now() + sweep.counts.rows * stepLimit; !sweep.ended; ) {
+    if (Date.now() > deadline) throw new Error(`sweep ${sweep.name} has not ended: ${JSON.stringify(sweep.counts)}`);
+    sweep = await (await fetch(`${api}/${sweep.id}?version=${sweep.version}&wait=10`)).json();
+  }
+  return sweep;
+}

@@ -143,6 +143,23 @@ func Sentence(message string) string {
 	return string(unicode.ToUpper(first)) + message[size:] + "."
 }
 
+// exponent is a power in a unit as VOUnits has it.
+var exponent = regexp.MustCompile(`\*\*\(?(-?[0-9]+)\)?`)
+
+var superscripts = strings.NewReplacer(
+	"-", "⁻", "0", "⁰", "1", "¹", "2", "²", "3", "³", "4", "⁴", "5", "⁵", "6", "⁶", "7", "⁷", "8", "⁸", "9", "⁹",
+)
+
+// Superscript returns a whole number as a power.
+func Superscript(number string) string { return superscripts.Replace(number) }
+
+// Unit writes the powers of a unit as people do: "yr⁻¹" instead of "yr**-1".
+func Unit(unit string) string {
+	return exponent.ReplaceAllStringFunc(unit, func(power string) string {
+		return Superscript(exponent.FindStringSubmatch(power)[1])
+	})
+}
+
 // dialError is an error of a site that cannot connect to the server of a URL.
 var dialError = regexp.MustCompile(`fetch https?://([^/\s]+)\S*: dial tcp\b.*: ([a-z/ ]+)`)
 

@@ -10,6 +10,7 @@
 //	password.go /password        sets or changes a password
 //	codeform    /codes/<name>    form of a code
 //	jobpage     /jobs/<id>       one job
+//	sweeppage   /sweeps/<name>   one sweep
 //	authorpage  /publish         publishing of codes
 //
 // Each page has a Go type with all that it shows, and a template in the folder templates. Package page has the layout of

@@ -38,6 +38,6 @@ async function preview(form: HTMLFormElement): Promise<void> {
   template.innerHTML = html;
   for (const fresh of [...template.content.children]) {
     const old = document.getElementById(fresh.id);
-    if (old) replace(old, fresh);
+    if (old && !old.isEqualNode(fresh)) replace(old, fresh); // a button that is being pressed must stay
   }
 }

@@ -108,11 +108,15 @@ function replaceChildren(list: Element, items: [string, string][]): void {
   if (atEnd && list.classList.contains("log")) list.scrollTop = list.scrollHeight;
 }
 
-/** replace replaces an element and keeps what the user did in it: marked boxes, open details, focus. */
+/** replace replaces an element and keeps what the user did in it: typed text, marked boxes, open details, focus. */
 export function replace(old: Element, fresh: Element): void {
   for (const box of old.querySelectorAll<HTMLInputElement>("input:checked")) {
     const same = fresh.querySelector<HTMLInputElement>(`input[name="${box.name}"][value="${CSS.escape(box.value)}"]`);
     if (same) same.checked = true;
+  }
+  for (const field of old.querySelectorAll<HTMLInputElement>("input[id]")) {
+    const same = fresh.querySelector<HTMLInputElement>("#" + CSS.escape(field.id));
+    if (same && field.value !== field.defaultValue) same.value = field.value;
   }
   old.querySelectorAll("details").forEach((details, i) => {
     const same = fresh.querySelectorAll("details")[i];

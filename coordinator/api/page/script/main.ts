@@ -3,6 +3,7 @@
 
 import { offerCopying } from "./copy";
 import { enhanceForm } from "./form";
+import { sendOnChoice } from "./instant";
 import { follow } from "./live";
 import { showEnd } from "./log";
 import { offerSending } from "./samp";
@@ -15,6 +16,7 @@ setInterval(count, 1000);
 follow(document.body.dataset.live);
 enhanceForm();
 enhanceSelection();
+sendOnChoice();
 showEnd();
 offerSending();
 offerCopying();

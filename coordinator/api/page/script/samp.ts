@@ -9,7 +9,7 @@ type Value = string | Value[] | { [name: string]: Value };
 /** offerSending adds a button to each file that such programs can load, if a hub runs. */
 export function offerSending(): void {
   const results = document.querySelector("main");
-  if (!results || !document.getElementById("results")) return;
+  if (!results || !document.querySelector("#results, #sweep-table")) return;
   void addButtons();
   new MutationObserver(() => void addButtons()).observe(results, { childList: true, subtree: true });
 }

@@ -3,8 +3,8 @@
 import { duration } from "./times";
 
 /**
- * upload sends a form with files and shows the progress. If the server refuses a value, the page gets the form of the
- * answer, and ready is called.
+ * upload sends a form with files and shows the progress. If the server refuses a value or only counts, the page
+ * gets the form of the answer, and ready is called.
  */
 export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => void): void {
   const body = new FormData(form, event.submitter);
@@ -24,11 +24,11 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
   request.onload = () => {
     const page = new DOMParser().parseFromString(request.responseText, "text/html");
     const main = page.getElementById("main");
-    if (request.status < 400) {
-      location.assign(request.responseURL);
-    } else if (main?.querySelector("form[data-preview]")) {
+    if (main?.querySelector("form[data-preview]")) {
       document.getElementById("main")!.replaceWith(main);
       ready();
+    } else if (request.status < 400) {
+      location.assign(request.responseURL);
     } else {
       status.fail(main?.querySelector("p")?.textContent || `The server answered with status ${request.status}.`);
     }

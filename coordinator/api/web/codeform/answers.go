@@ -1,6 +1,7 @@
 package codeform
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -21,6 +22,8 @@ import (
 //	NAME.url, NAME.ref   files of an input, one on each line
 //	NAME.job             results chosen from a list
 //	NAME.search          words by which that list is made; NAME.searched has those of the list in the form
+//	NAME.sweep           a result of the rows of a sweep
+//	NAME.vary            is set if each file of an input for several files gets a job of its own
 //	NAME.keep            files that the form has already: a reference, or an encrypted upload
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
@@ -37,17 +40,26 @@ type answers struct {
 	problems []definition.Problem // of what the form alone understands
 	button   string               // form.do
 	request  jobs.Request         // made from all of them
+
+	varied      map[string]*varying // by the names of the parameters that can vary
+	table       tableAnswer
+	name, count string // of the sweep
+	replace     bool
+	tally       *tally // nil unless something varies
 }
 
 // read reads the fields of a form, which is empty afterwards.
 func (f *codeForm) read(form *request.Form) *answers {
 	a := &answers{
 		values: map[string][]string{}, kept: map[string][]string{}, inputs: map[string]*inputAnswer{},
-		typed: map[string]string{},
+		typed: map[string]string{}, varied: map[string]*varying{},
+		name:  cmp.Or(strings.TrimSpace(last(form.TakeAll(nameField))), f.suggestedName()),
+		count: last(form.TakeAll("form.count")), replace: form.TakeAll("form.replace") != nil,
 	}
 	form.TakeAll("PHASE")
 	a.button = last(form.TakeAll("form.do"))
 	f.readSettings(a, form)
+	f.readTable(a, form)
 	for i := range f.code.Inputs {
 		a.inputs[f.code.Inputs[i].Name] = f.readInput(a, &f.code.Inputs[i], form)
 	}
@@ -63,17 +75,21 @@ func (f *codeForm) read(form *request.Form) *answers {
 	return a
 }
 
-// onlySearches reports whether the user wants the form again, with other results to choose from.
-func (a *answers) onlySearches() bool {
+// onlyShows reports whether the user wants the form of one job again: with other results to choose from, or because
+// the button was that of a sweep.
+func (a *answers) onlyShows() bool {
 	for _, answer := range a.inputs {
 		if answer.hasNewSearch && a.button != "" {
 			return true
 		}
 	}
-	return a.button == "search"
+	return a.button != "" && a.button != "enter" || a.count != ""
 }
 
 func (f *codeForm) readParameter(a *answers, p *definition.Parameter, form *request.Form) {
+	if canVary(p) {
+		a.varied[p.Name] = readVarying(p, form)
+	}
 	values := form.TakeAll(p.Name)
 	for _, text := range form.TakeAll(p.Name + ".lines") {
 		values = append(values, lines(text)...)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -58,7 +59,7 @@ func (h *Handlers) openForm(c *fiber.Ctx) (*codeForm, error) {
 }
 
 // getForm shows the form of a code. Its address can fill in values, with the names that UWS uses, and from=<job> those
-// of an earlier job.
+// of an earlier job or sweep.
 func (h *Handlers) getForm(c *fiber.Ctx) error {
 	f, err := h.openForm(c)
 	if err != nil {
@@ -73,8 +74,16 @@ func (h *Handlers) getForm(c *fiber.Ctx) error {
 		return err
 	}
 	f.addEarlierValues(filled)
+	problems, err := f.addEarlierSweep(filled)
+	if err != nil {
+		return err
+	}
 	a := f.read(filled)
-	return f.send(c, a, append(a.problems, f.check(a, false)...), ids.NewKey())
+	if f.isSweep(a) {
+		a.tally = f.count(a, f.newSubmit(a))
+		return f.send(c, a, append(problems, a.tally.problems...), ids.NewKey())
+	}
+	return f.send(c, a, slices.Concat(problems, a.problems, f.check(a, false)), ids.NewKey())
 }
 
 // takeEarlier reads the job that is run again from a field of the form. A code may have a parameter of that name, so
@@ -95,13 +104,21 @@ func (f *codeForm) takeEarlier(form *request.Form, field string) error {
 	return nil
 }
 
+// Limits of the form. They are above those of one job, because a sweep has more files and a pasted table.
+const (
+	maxFiles = 1000
+	maxText  = 512 << 10 // bytes of one field
+)
+
 // readPost reads the form that a browser sent.
 func (h *Handlers) readPost(c *fiber.Ctx, store request.Store) (*codeForm, *request.Form, error) {
 	f, err := h.openForm(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	form, err := request.ParseForm(c, request.FormLimits(), store)
+	limits := request.FormLimits()
+	limits.Files, limits.Value, limits.Form = maxFiles, maxText, limits.Form+maxText
+	form, err := request.ParseForm(c, limits, store)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,7 +140,10 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	if len(users) > 0 && users[0] != f.user.Owner() {
 		return f.sendForeign(c, a, key, users[0])
 	}
-	if a.onlySearches() {
+	if f.isSweep(a) {
+		return f.postSweep(c, a, key)
+	}
+	if a.onlyShows() {
 		return f.send(c, a, a.problems, key)
 	}
 	if problems := append(a.problems, f.check(a, true)...); len(problems) > 0 {
@@ -169,6 +189,9 @@ func (h *Handlers) postPreview(c *fiber.Ctx) error {
 		return err
 	}
 	a := f.read(form)
+	if f.isSweep(a) {
+		a.tally = f.count(a, f.newSubmit(a))
+	}
 	return h.pages.SendPart(c, "form", "preview", f.page(a, nil, f.findResults(a, true)))
 }
 

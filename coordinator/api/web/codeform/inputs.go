@@ -1,6 +1,7 @@
 package codeform
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -16,8 +17,9 @@ import (
 
 // Choices of NAME.from, besides the sources of definitions.
 const (
-	fromKept = "keep"
-	fromNone = "none" // no file, or the default one
+	fromKept  = "keep"
+	fromNone  = "none"  // no file, or the default one
+	fromSweep = "sweep" // one job for each row of a sweep
 )
 
 // formSources are the sources that a form offers. The coordinators do not find files by their id yet.
@@ -34,6 +36,9 @@ type inputAnswer struct {
 	uploads []jobs.Upload
 	unsent  []string                       // names of files that the user has chosen, but that are not sent yet
 	texts   map[definition.Source][]string // references by their source
+
+	sweep string // sweep:NAME/RESULT
+	each  bool   // each file gets a job, although the input can have several
 
 	search       string // for results of earlier jobs
 	hasNewSearch bool   // the list of results in the form is that of another search
@@ -63,6 +68,7 @@ func (f *codeForm) readInput(a *answers, in *definition.Input, form *request.For
 		from: last(form.TakeAll(in.Name + ".from")), unsent: nonEmpty(form.TakeAll(in.Name + ".file")),
 		texts: map[definition.Source][]string{},
 	}
+	answer.sweep, answer.each = last(form.TakeAll(in.Name+".sweep")), form.TakeAll(in.Name+".vary") != nil
 	answer.search = strings.TrimSpace(last(form.TakeAll(in.Name + ".search")))
 	answer.hasNewSearch = answer.search != last(form.TakeAll(in.Name+".searched"))
 	for _, value := range form.TakeAll(in.Name + ".keep") {
@@ -127,6 +133,8 @@ func (answer *inputAnswer) source(in *definition.Input) string {
 		return string(definition.FromUpload)
 	case len(answer.kept) > 0:
 		return fromKept
+	case answer.sweep != "":
+		return fromSweep
 	}
 	for _, kind := range formSources {
 		if len(answer.texts[kind]) > 0 {
@@ -196,6 +204,9 @@ func (answer *inputAnswer) chosen(in *definition.Input) (references []string, up
 			references = append(references, answer.texts[kind]...)
 		}
 	}
+	if answer.sweep != "" && (answer.from == "" || answer.from == fromSweep) {
+		references = append(references, answer.sweep)
+	}
 	return references, uploads
 }
 
@@ -263,6 +274,8 @@ type inputField struct {
 	Upload, URL, Job       bool // the controls that are shown
 	URLs, References       string
 	Search                 string
+	Sweeps                 []choice // results of the rows of sweeps
+	Each                   bool
 	Results                *resultList // nil: a preview leaves the list as it is
 	Accept                 string
 	MaxSize                int64
@@ -277,7 +290,7 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 		Upload: has(definition.FromUpload), URL: has(definition.FromURL), Job: has(definition.FromJob),
 		URLs:   strings.Join(answer.texts[definition.FromURL], "\n"),
 		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
-		Search: answer.search, Error: problem,
+		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem,
 	}
 	for _, k := range answer.kept {
 		shown.Kept = append(shown.Kept, choice{k.value, k.label, true})
@@ -292,16 +305,19 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 	}
 	shown.Results, shown.References = results, strings.Join(typed, "\n")
 	if !shown.Many {
-		shown.Sources = answer.sources(in)
+		shown.Sources = answer.sources(in, len(shown.Sweeps) > 0)
 	}
 	return shown
 }
 
 // sources returns the sources from which the user chooses one.
-func (answer *inputAnswer) sources(in *definition.Input) []choice {
+func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choice {
 	var all []choice
-	for _, k := range answer.kept {
-		all = append(all, choice{Value: fromKept, Title: "Keep " + k.label})
+	if n := len(answer.kept); n == 1 {
+		all = append(all, choice{Value: fromKept, Title: "Keep " + answer.kept[0].label})
+	} else if n > 1 {
+		title := fmt.Sprintf("Keep %d files: %s … %s", n, answer.kept[0].label, answer.kept[n-1].label)
+		all = append(all, choice{Value: fromKept, Title: title})
 	}
 	if in.Default != "" {
 		all = append(all, choice{Value: fromNone, Title: "The usual file, " + in.Default})
@@ -312,6 +328,9 @@ func (answer *inputAnswer) sources(in *definition.Input) []choice {
 		if slices.Contains(in.From, s) {
 			all = append(all, choice{Value: string(s), Title: sourceTitles[s]})
 		}
+	}
+	if hasSweeps {
+		all = append(all, choice{Value: fromSweep, Title: "Each row of a sweep"})
 	}
 	for i := range all {
 		all[i].Chosen = all[i].Value == answer.from

@@ -39,6 +39,17 @@ type formPage struct {
 	Expect             expectation
 	Sites              *page.SiteAnswers // to the job as the form has it
 	Programs           []program
+	Sweep              sweepFields
+}
+
+// sweepFields are the fields that only a sweep needs.
+type sweepFields struct {
+	Name        field
+	Replace     bool
+	Table       tableAnswer
+	TableErrors []string
+	Example     string // the first line of a table
+	Tally       *tally // nil unless something varies
 }
 
 // earlierJob is the job that is run again.
@@ -68,6 +79,10 @@ type field struct {
 	Tracked         bool   // there is an earlier job to compare with
 	Error           string
 	Kept            string // encrypted value of a secret
+
+	Vary    *varying // nil if it cannot vary
+	Values  string   // what it has if it varies
+	InTable bool
 }
 
 // page returns the page for some answers. results are what each input can use from earlier jobs.
@@ -97,7 +112,8 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		shown.Tracked, shown.Was = f.earlier != nil && !param.Secret, changes[param.Name]
 		if param.Group == "advanced" {
 			p.Advanced = append(p.Advanced, shown)
-			p.AdvancedOpen = p.AdvancedOpen || shown.Error != "" || shown.Was != "" || a.request.Parameters[param.Name] != nil
+			p.AdvancedOpen = p.AdvancedOpen || shown.Error != "" || shown.Was != "" || a.request.Parameters[param.Name] != nil ||
+				shown.Vary != nil && shown.Vary.On
 		} else {
 			p.Common = append(p.Common, shown)
 		}
@@ -105,9 +121,38 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	slices.SortStableFunc(p.Common, func(x, y field) int { return order(y.Required) - order(x.Required) })
 
 	f.addSettings(p, a, errors)
+	f.addSweep(p, a, problems, errors[nameField])
 	p.Problems = f.summary(problems)
 	p.Earlier = f.earlierJob(len(changes))
 	return p
+}
+
+// addSweep adds the fields of a sweep to a page.
+func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Problem, nameError string) {
+	p.Sweep = sweepFields{
+		Replace: a.replace, Table: a.table, Tally: a.tally, Example: "row",
+		Name: field{ID: fieldID(nameField), Name: nameField, Value: a.name, Error: nameError},
+	}
+	for _, in := range f.code.Inputs[:min(len(f.code.Inputs), 1)] {
+		p.Sweep.Example += "," + in.Name
+	}
+	for _, parameter := range f.code.Parameters[:min(len(f.code.Parameters), 2)] {
+		p.Sweep.Example += "," + parameter.Name
+	}
+	for _, problem := range problems {
+		if isTablePlace(problem.Name) {
+			problem.Why = problem.Name + ": " + problemText(problem)
+		} else if problem.Name != tableField && problem.Name != tableUpload {
+			continue
+		}
+		p.Sweep.TableErrors = append(p.Sweep.TableErrors, page.Sentence(problem.Why))
+	}
+
+	if a.tally != nil && a.tally.Counted {
+		p.Button = "Run " + a.tally.Headline
+	} else if a.tally != nil {
+		p.Button = "Count the jobs"
+	}
 }
 
 func order(first bool) int {
@@ -150,6 +195,14 @@ func (f *codeForm) summary(problems []definition.Problem) []formProblem {
 		if f.hasField(p.Name) {
 			shown.Anchor = fieldID(p.Name)
 		}
+		switch {
+		case p.Name == nameField:
+			shown.Name, shown.Anchor = "Name", fieldID(nameField)
+		case p.Name == tableField || p.Name == tableUpload:
+			shown.Name, shown.Anchor = "Table", fieldID(tableField)
+		case isTablePlace(p.Name):
+			shown.Name, shown.Anchor = "Table, "+p.Name, fieldID(tableField)
+		}
 		all = append(all, shown)
 	}
 	return all
@@ -183,12 +236,14 @@ func (f *codeForm) parameterField(a *answers, p *definition.Parameter, problem s
 		}
 	}
 	shown.Choices = choices(p, shown.Kind, values)
+	if shown.Vary, shown.InTable = a.varied[p.Name], a.table.column(p.Name) >= 0; shown.Vary != nil {
+		shown.Values = shown.Vary.summary(p)
+	}
 	return shown
 }
 
 // fieldKind returns the kind of control for a parameter with these values.
 func fieldKind(p *definition.Parameter, values []string) string {
-	isScalar := p.ArraySize == "" || p.ArraySize == "1"
 	switch {
 	case p.Secret && !p.Multiplicity.Many():
 		return "password"
@@ -198,9 +253,9 @@ func fieldKind(p *definition.Parameter, values []string) string {
 		return "select"
 	case p.Multiplicity.Many():
 		return "lines"
-	case p.Type == definition.Boolean && isScalar && p.Default != nil:
+	case p.Type == definition.Boolean && isScalar(p) && p.Default != nil:
 		return "check"
-	case p.Type == definition.Boolean && isScalar:
+	case p.Type == definition.Boolean && isScalar(p):
 		return "select"
 	case p.Type == definition.String && (p.MaxLength > 200 || strings.Contains(strings.Join(values, ""), "\n")):
 		return "area"

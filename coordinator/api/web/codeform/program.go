@@ -1,6 +1,7 @@
 package codeform
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"regexp"
@@ -36,6 +37,9 @@ type callField struct {
 // environment.
 func (f *codeForm) programs(a *answers) []program {
 	c := f.call(a)
+	if a.tally != nil {
+		return []program{{"Command line", c.sweepLine(f.code, f.newSubmit(a))}}
+	}
 	return []program{{"curl", c.curl()}, {"Python", c.python()}, {"Command line", c.commandLine()}}
 }
 
@@ -77,9 +81,7 @@ func (c *call) addInput(answer *inputAnswer, in *definition.Input) {
 	for _, u := range uploads {
 		names = append(names, u.FileName)
 	}
-	if answer.from == "" || answer.from == string(definition.FromUpload) {
-		names = append(names, answer.unsent...)
-	}
+	names = append(names, answer.unsentFiles()...)
 	if len(references)+len(names) == 0 && in.Required && in.Default == "" {
 		names = []string{path.Base("/" + in.File)}
 	}
@@ -162,8 +164,50 @@ func (c *call) python() string {
 // pythonQuote returns a string literal. The escapes of Go mean the same in Python.
 func pythonQuote(text string) string { return strconv.Quote(text) }
 
-func (c *call) commandLine() string {
-	words := []string{"consort --server " + shellword.Quote(c.server) + " job submit " + shellword.Quote(c.code)}
+func (c *call) commandLine() string { return c.submitLine("job", nil) }
+
+// sweepLine returns the command line for a sweep. It names a table rows.csv.
+func (c *call) sweepLine(code *definition.Definition, s *submit) string {
+	const longest = 300 // bytes of a list of values
+	flags := []string{"--name " + shellword.Quote(s.Name)}
+	if s.Rows != nil {
+		flags = append(flags, "--rows rows.csv")
+	}
+	if s.Replace {
+		flags = append(flags, "--replace")
+	}
+	for _, each := range s.Each {
+		text := cmp.Or(each.Text, strings.Join(each.Values, ","))
+		switch {
+		case code.Input(each.Name) != nil && strings.HasPrefix(text, "@"):
+			text = "@" + namePattern(each.Values)
+		case len(text) > longest || slices.ContainsFunc(each.Values, func(v string) bool { return strings.Contains(v, ",") }):
+			text = "VALUES"
+		}
+		flags = append(flags, "--each "+shellword.Quote(each.Name+"="+text))
+	}
+	c.fields = slices.DeleteFunc(c.fields, func(f callField) bool { return f.flag == "" && s.Values[f.name] == nil })
+	return c.submitLine("sweep", flags)
+}
+
+// namePattern returns a pattern that matches the names of some files: their common start, "*", and their ending.
+func namePattern(files []string) string {
+	start, ending := path.Base(files[0]), path.Ext(files[0])
+	start = strings.TrimSuffix(start, ending)
+	for _, file := range files {
+		for !strings.HasPrefix(path.Base(file), start) {
+			start = start[:len(start)-1]
+		}
+		if path.Ext(file) != ending {
+			ending = ""
+		}
+	}
+	return strings.ToValidUTF8(start, "") + "*" + ending
+}
+
+func (c *call) submitLine(what string, flags []string) string {
+	words := []string{"consort --server " + shellword.Quote(c.server) + " " + what + " submit " + shellword.Quote(c.code)}
+	words = append(words, flags...)
 	for _, f := range c.fields {
 		switch {
 		case f.secret:

@@ -19,6 +19,14 @@ const recentResults = 20
 type resultList struct {
 	Choices []choice
 	HasMore bool // older jobs were not looked at
+	Sweeps  []choice
+}
+
+func (l *resultList) sweeps() []choice {
+	if l == nil {
+		return nil
+	}
+	return l.Sweeps
 }
 
 // choose marks a result as chosen, and reports whether the list has it. Only one can be chosen.
@@ -47,6 +55,7 @@ func (f *codeForm) findResults(a *answers, onlyNew bool) map[string]*resultList 
 			bySearch[answer.search] = f.findJobs(answer.search)
 		}
 		found[in.Name] = f.usableResults(in, bySearch[answer.search])
+		found[in.Name].Sweeps = f.sweepResults(in, answer.sweep)
 	}
 	return found
 }

@@ -4,6 +4,7 @@
 //	answers.go   what the user has entered
 //	inputs.go    the files of a job: uploads, addresses, results of earlier jobs
 //	results.go   the lists of results from which the user chooses
+//	sweep.go     many jobs from one form: vary.go and table.go read what varies, earliersweep.go fills it in
 //	page.go      what the page shows
 //	program.go   the same request for curl, Python and the command line
 //	kept.go      what a form keeps of uploads and secrets when it is shown again
@@ -20,9 +21,10 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/scheduler"
+	"consort/coordinator/sweeps"
 )
 
-//go:embed templates
+//go:embed all:templates
 var templates embed.FS
 
 // Config has the services that the form uses.
@@ -30,6 +32,7 @@ type Config struct {
 	Jobs        *jobs.Service
 	Definitions *definitions.Service
 	Scheduler   *scheduler.Scheduler
+	Sweeps      *sweeps.Service
 	Guard       *auth.Guard
 	Files       Files
 	FormKey     []byte // 32 bytes, the same on all nodes; encrypts what forms keep
@@ -38,6 +41,7 @@ type Config struct {
 // Files has what users have uploaded.
 type Files interface {
 	Stat(sha256 string) (content.File, error)
+	Open(sha256 string) (*content.Reader, error)
 }
 
 // Handlers answers the requests.

@@ -33,17 +33,19 @@ type jobHead struct {
 	AgainIsBest         bool
 	CanShare            bool
 	SharedBy            string // the owner, if the job is only shared with the user
+	Relatives           []relative
 }
 
 func (d *jobData) title() string {
-	return cmp.Or(d.Label, d.Definition.Title, d.Job.Job.Definition)
+	return cmp.Or(d.Row, d.Label, d.Definition.Title, d.Job.Job.Definition)
 }
 
-func (v *jobView) head(d *jobData) jobHead {
+func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 	code := d.Job.Job.Definition
 	h := jobHead{
 		Phase: d.Phase, Title: d.title(), CodeURL: v.path("codes", code), Code: code, Version: d.DefinitionVersion,
 		ID: d.Id, ConfirmURL: v.path("jobs", "confirm"), CodeNotice: v.Jobs.DefinitionNotice(d.Job),
+		Relatives: v.relatives(ctx, d),
 	}
 	if ids.IsDraft(d.DefinitionVersion) {
 		h.CodeURL = v.path("codes", code+"@"+ids.NewestDraft)

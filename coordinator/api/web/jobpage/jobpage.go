@@ -21,9 +21,6 @@ import (
 	"consort/shared/uws"
 )
 
-// sampHub is where the script of the page looks for a SAMP hub (SAMP 1.3, section 5.2.1).
-const sampHub = "http://localhost:21012"
-
 // jobOptions are the parameters of the page's address.
 type jobOptions struct {
 	Log  string // stderr, stdout, or "" to choose
@@ -138,7 +135,7 @@ func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
 	} else {
 		content.Link = v.linkPanel(c, d, d.Sharing.FindLink(v.user.Link))
 	}
-	p := page.Page{Title: d.title(), Section: "jobs", Content: content, Connect: []string{sampHub}}
+	p := page.Page{Title: d.title(), Section: "jobs", Content: content, Connect: []string{page.SampHub}}
 	if !d.ended() {
 		p.Live = v.path("jobs", v.id, "live") + "?" + string(c.Context().QueryArgs().QueryString()) +
 			"&have=" + live.Fingerprint(parts)
@@ -231,7 +228,7 @@ func (v *jobView) parts(ctx context.Context, d *jobData) ([]live.Part, error) {
 		id      string
 		content any
 	}{
-		{"head", v.head(d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
+		{"head", v.head(ctx, d)}, {"notice", notice}, {"timeline", newTimeline(d)}, {"log-head", log}, {"log-foot", log},
 		{"facts", facts}, {"lineage", picture}, {"values", userapi.Measurements(d.Returned())},
 	} {
 		html, err := v.pages.Render("job", part.id, part.content)

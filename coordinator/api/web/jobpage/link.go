@@ -8,15 +8,13 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/pki"
 )
-
-// linkLife is how long a link to a result works without a login. Programs such as TOPCAT get it by SAMP.
-const linkLife = 10 * time.Minute
 
 // errNoLink is the answer to a wrong, changed or old link.
 var errNoLink = httperror.NotFound("this link is not valid any more; open the page of the job and send the file again")
@@ -28,17 +26,10 @@ type fileLink struct {
 	User        auth.Principal
 }
 
-// newFileLink returns a link with the rights of p. Other programs can read it, so it has only what decides about rights.
-func newFileLink(job, result string, p auth.Principal) fileLink {
-	return fileLink{job, result, auth.Principal{
-		Name: p.Name, Anonymous: p.Anonymous, Unrestricted: p.Unrestricted, Token: p.Token, Link: p.Link,
-	}}
-}
-
 // signLink returns a token that contains a link.
 func (h *Handlers) signLink(link fileLink, now time.Time) string {
 	text, _ := json.Marshal(link) // cannot fail
-	return pki.Sign(h.LinkKey, text, now.Add(linkLife))
+	return pki.Sign(h.LinkKey, text, now.Add(page.LinkLife))
 }
 
 // checkLink returns the link that a token contains, nil if it is not valid.
@@ -64,7 +55,7 @@ func (h *Handlers) getLink(c *fiber.Ctx) error {
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	address := request.Base(c) + request.EscapePath("open", request.CleanFileName(o.FileName))
-	key := h.signLink(newFileLink(j.Id, o.Id, request.Principal(c)), time.Now())
+	key := h.signLink(fileLink{j.Id, o.Id, page.LinkUser(request.Principal(c))}, time.Now())
 	return c.SendString(address + "?key=" + key) // the log has no queries
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
 )
 
@@ -20,8 +21,8 @@ func TestLinksEnd(t *testing.T) {
 		valid bool
 	}{
 		{"new", h, token, now, true},
-		{"just before its end", h, token, now.Add(linkLife - time.Second), true},
-		{"at its end", h, token, now.Add(linkLife), false},
+		{"just before its end", h, token, now.Add(page.LinkLife - time.Second), true},
+		{"at its end", h, token, now.Add(page.LinkLife), false},
 		{"of another cluster", &Handlers{Config: Config{LinkKey: []byte("other")}}, token, now, false},
 		{"cut", h, token[:20], now, false},
 		{"empty", h, "", now, false},

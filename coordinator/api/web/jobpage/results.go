@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -299,19 +298,9 @@ func (v *jobView) hduView(i int, hdu preview.HDU, image url.Values) hduView {
 	return h
 }
 
-// exponent is a power in a unit as VOUnits has it.
-var exponent = regexp.MustCompile(`\*\*\(?(-?[0-9]+)\)?`)
-
-var superscripts = strings.NewReplacer(
-	"-", "⁻", "0", "⁰", "1", "¹", "2", "²", "3", "³", "4", "⁴", "5", "⁵", "6", "⁶", "7", "⁷", "8", "⁸", "9", "⁹",
-)
-
-// formatUnits writes the powers of units as people do: "yr⁻¹" instead of "yr**-1".
 func formatUnits(t *preview.Table) {
 	for i := range t.Columns {
-		t.Columns[i].Unit = exponent.ReplaceAllStringFunc(t.Columns[i].Unit, func(power string) string {
-			return superscripts.Replace(exponent.FindStringSubmatch(power)[1])
-		})
+		t.Columns[i].Unit = page.Unit(t.Columns[i].Unit)
 	}
 }
 
@@ -390,7 +379,12 @@ func (h *Handlers) getImage(c *fiber.Ctx) error {
 	hdu, _ := strconv.Atoi(c.Query("hdu"))
 	stretch := cmp.Or(c.Query("stretch"), "asinh")
 
-	options := sha256.Sum256([]byte(fmt.Sprintf("%s %d %s", f.SHA256, hdu, stretch)))
+	side := preview.MaxSide
+	if c.Query("size") == "small" {
+		side = smallSide
+	}
+
+	options := sha256.Sum256([]byte(fmt.Sprintf("%s %d %s %d", f.SHA256, hdu, stretch, side)))
 	etag := `"` + hex.EncodeToString(options[:16]) + `"`
 	c.Set(fiber.HeaderETag, etag)
 	c.Set(fiber.HeaderCacheControl, "private, max-age=3600")
@@ -401,7 +395,10 @@ func (h *Handlers) getImage(c *fiber.Ctx) error {
 	ctx, stop := request.ClientContext(c)
 	defer stop()
 	var png bytes.Buffer
-	err = preview.FITSImage(ctx, &png, previewFile(f), hdu, preview.MaxSide, stretch)
+	err = preview.FITSImage(ctx, &png, previewFile(f), hdu, side, stretch)
+	if errors.Is(err, preview.ErrNoImage) && c.Query("hdu") == "" { // many files begin with an empty HDU
+		err = preview.FITSImage(ctx, &png, previewFile(f), 1, side, stretch)
+	}
 	if errors.Is(err, preview.ErrNoImage) || errors.Is(err, preview.ErrStretch) {
 		return httperror.NotFound(err.Error())
 	}
@@ -411,6 +408,9 @@ func (h *Handlers) getImage(c *fiber.Ctx) error {
 	c.Set(fiber.HeaderContentType, "image/png")
 	return c.Send(png.Bytes())
 }
+
+// smallSide is the size in pixels of an image for the table of a sweep.
+const smallSide = 96
 
 // openImageFile opens the result or the input that a request names.
 func (h *Handlers) openImageFile(c *fiber.Ctx, j *jobs.Job) (*jobs.File, error) {

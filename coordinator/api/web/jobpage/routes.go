@@ -1,6 +1,7 @@
 // Package jobpage has the page of a job at /jobs/<id>. It has these parts:
 //
 //	head.go      what it is, why it waits or failed, and what the user can do
+//	chain.go     its sweep, and the jobs that it waits for or replaces
 //	timeline.go  the stages of its attempts
 //	log.go       the log; loglines.go reads its lines
 //	results.go   results and their previews; zip.go and link.go send them
@@ -27,6 +28,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/sweeps"
 )
 
 //go:embed templates
@@ -35,6 +37,7 @@ var templates embed.FS
 // Config has the services that the page uses.
 type Config struct {
 	Jobs       *jobs.Service
+	Sweeps     *sweeps.Service
 	Sites      *sites.Service
 	Scheduler  *scheduler.Scheduler
 	Provenance *provenance.Service

@@ -1,0 +1,143 @@
+package codeform
+
+import (
+	"encoding/csv"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/content"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/setting"
+	"consort/shared/userapi"
+)
+
+// addEarlierSweep fills in the values of the sweep that from=<id> names. It returns what the form cannot take.
+func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, error) {
+	id := last(form.Values["from"])
+	if !ids.ValidSweep(id) {
+		return nil, nil
+	}
+	form.TakeAll("from")
+	sheet, err := f.Sweeps.Open(f.ctx, f.user, id)
+	if err != nil {
+		return nil, err
+	}
+	if sheet.Record.Owner != f.user.Owner() { // the form would give away its files, and the keys in its URLs
+		return []definition.Problem{{Why: "only the owner of a sweep can run it again"}}, nil
+	}
+	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: sheet.Repeat()}
+	if len(e.Files) > maxFiles {
+		return []definition.Problem{{Why: "that sweep has too many files for a form; use consort sweep submit"}}, nil
+	}
+
+	if form.Values[nameField] == nil {
+		form.Add(nameField, e.Name)
+	}
+	e.addSettings()
+	for _, name := range slices.Sorted(maps.Keys(e.Values)) {
+		e.addValues(name, e.Values[name])
+	}
+	for _, each := range e.Each {
+		e.addEach(each)
+	}
+	if e.Rows != nil {
+		e.addTable()
+	}
+	return e.problems, nil
+}
+
+// earlierSweep puts the submit of a sweep into the fields of a form.
+type earlierSweep struct {
+	*codeForm
+	userapi.SubmitSweep
+	form     *request.Form
+	problems []definition.Problem
+}
+
+func (e *earlierSweep) addProblem(name, why string) {
+	if p := (definition.Problem{Name: name, Why: why}); !slices.Contains(e.problems, p) {
+		e.problems = append(e.problems, p)
+	}
+}
+
+func (e *earlierSweep) addSettings() {
+	for _, s := range setting.All {
+		for _, text := range e.Settings[s.Field] {
+			if !s.Once {
+				e.form.Add(s.Field, text)
+			}
+		}
+	}
+}
+
+func (e *earlierSweep) addValues(name string, values []string) {
+	for _, value := range values {
+		key, isFile := strings.CutPrefix(value, "@")
+		file := e.Files[key]
+		switch {
+		case !isFile || e.code.Input(name) == nil:
+			e.form.Add(name, value)
+		case file.SHA256 == "":
+			e.addProblem(name, "this form cannot upload a folder; use consort sweep submit")
+		default:
+			u := jobs.Upload{
+				Name: name, FileName: path.Base(key), ContentType: file.ContentType,
+				Content: content.File{SHA256: file.SHA256, Size: file.Size},
+			}
+			e.form.Add(name+".keep", e.encrypt(name, keptUpload{u, time.Now()}))
+		}
+	}
+}
+
+func (e *earlierSweep) addEach(each userapi.Each) {
+	e.form.Add(each.Name+".vary", "on")
+	switch p := e.code.Parameter(each.Name); {
+	case each.Text != "":
+		id, result, _ := strings.Cut(strings.TrimPrefix(each.Text, "sweep:"), "/")
+		if source, err := e.Sweeps.Head(e.ctx, e.user, id); err == nil {
+			id = source.Name
+		}
+		e.form.Add(each.Name+".sweep", "sweep:"+id+"/"+result)
+	case e.code.Input(each.Name) != nil:
+		e.addValues(each.Name, each.Values)
+	case p != nil && canVary(p) && len(strings.Join(each.Values, " ")) < maxText:
+		for _, value := range each.Values {
+			e.form.Add(each.Name+".list", value)
+		}
+	default:
+		e.addProblem(each.Name, "varied in that sweep, in a way that this form cannot fill in; use a table of rows")
+	}
+}
+
+func (e *earlierSweep) addTable() {
+	var text strings.Builder
+	w, added := csv.NewWriter(&text), map[string]bool{}
+	_ = w.Write(e.Rows.Columns) // writing to memory cannot fail
+	for _, line := range e.Rows.Rows {
+		for i, cell := range line.Cells {
+			name := e.Rows.Columns[i]
+			if e.code.Input(name) == nil || !strings.HasPrefix(cell, "@") {
+				continue
+			}
+			if !added[name+cell] {
+				e.addValues(name, []string{cell})
+			}
+			added[name+cell], line.Cells[i] = true, path.Base(cell)
+		}
+		_ = w.Write(line.Cells)
+	}
+	w.Flush()
+
+	e.form.Add("form.rows", "table")
+	if text.Len() < maxText/2 { // browsers add a byte to each line
+		e.form.Add(tableField, text.String())
+	} else {
+		e.addProblem(tableField, "the table of that sweep is too large for this field; upload it")
+	}
+}

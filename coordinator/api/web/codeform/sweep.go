@@ -1,0 +1,279 @@
+package codeform
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
+	"consort/coordinator/content"
+	"consort/coordinator/jobs"
+	"consort/coordinator/sweeps"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/setting"
+	"consort/shared/userapi"
+)
+
+// A sweep has these fields, besides those of vary.go and table.go:
+//
+//	form.name     its name
+//	form.replace  is set if rows that differ from those of the sweep with this name run again
+//	form.count    the number of jobs that the button Run names
+const nameField = "form.name"
+
+// isSweep reports whether something varies.
+func (f *codeForm) isSweep(a *answers) bool {
+	inputVaries := func(in definition.Input) bool { return a.inputs[in.Name].varies(&in) }
+	isOn := func(v *varying) bool { return v.On }
+	return a.table.On || slices.ContainsFunc(f.code.Inputs, inputVaries) ||
+		slices.ContainsFunc(slices.Collect(maps.Values(a.varied)), isOn)
+}
+
+// suggestedName returns a name that no other sweep of the user is likely to have.
+func (f *codeForm) suggestedName() string {
+	const room = 48
+	return f.code.Name[:min(len(f.code.Name), room)] + time.Now().UTC().Format("-0102-150405")
+}
+
+// submit is the request of a form for a sweep.
+type submit struct {
+	userapi.SubmitSweep
+	problems  []definition.Problem // that only the form can see
+	notes     []string
+	hasUnsent bool // it has files of which only the names are known
+}
+
+func (f *codeForm) newSubmit(a *answers) *submit {
+	s := &submit{notes: slices.Clone(a.table.notes), SubmitSweep: userapi.SubmitSweep{
+		Name: a.name, Definition: f.ref, Replace: a.replace, Values: maps.Clone(a.request.Parameters),
+		Settings: map[string][]string{}, Files: map[string]userapi.SweepFile{},
+	}}
+	if rows := a.table.rows; rows != nil {
+		s.Rows = &userapi.RowsTable{Columns: rows.Columns, Units: rows.Units, Rows: slices.Clone(rows.Rows)}
+	}
+	for _, set := range setting.All {
+		if texts := set.Texts(&a.request.Values); len(texts) > 0 {
+			s.Settings[set.Field] = texts
+		}
+	}
+	for _, kind := range definition.ResourceKinds { // the form always sends them
+		if usual, _, _ := kind.Limits(f.code.Limits); last(s.Values[kind.Field()]) == usual {
+			delete(s.Values, kind.Field())
+		}
+	}
+	maps.DeleteFunc(s.Values, func(name string, _ []string) bool { return a.table.column(name) >= 0 })
+
+	for i := range f.code.Inputs {
+		s.addInput(&f.code.Inputs[i], a)
+	}
+	for _, p := range f.code.Parameters {
+		if v := a.varied[p.Name]; v != nil && v.On {
+			delete(s.Values, p.Name)
+			s.Each = append(s.Each, v.each(p.Name))
+			if why := v.problem(); why != "" {
+				s.problems = append(s.problems, definition.Problem{Name: p.Name, Why: why})
+			}
+		}
+	}
+	return s
+}
+
+// addInput adds the files of an input: for all rows, one for each row, or for the rows of the table that name them.
+func (s *submit) addInput(in *definition.Input, a *answers) {
+	answer := a.inputs[in.Name]
+	values, uploads := answer.chosen(in)
+	for _, name := range answer.unsentFiles() { // any SHA-256 will do for a count
+		unsent := jobs.Upload{FileName: name, Content: content.File{SHA256: strings.Repeat("0", 64)}}
+		uploads, s.hasUnsent = append(uploads, unsent), true
+	}
+	var files []string
+	for i, u := range uploads {
+		key := fmt.Sprintf("%s/%d/%s", in.Name, i, cmp.Or(u.FileName, in.Name))
+		s.Files[key] = userapi.SweepFile{SHA256: u.Content.SHA256, Size: u.Content.Size, ContentType: u.ContentType}
+		files = append(files, "@"+key)
+	}
+
+	delete(s.Values, in.Name)
+	varies := answer.varies(in)
+	if column := a.table.column(in.Name); column >= 0 {
+		s.nameFiles(in, column, files)
+		files, varies = nil, false
+	}
+	switch values = append(values, files...); {
+	case varies && answer.sweep != "" && slices.Equal(values, []string{answer.sweep}):
+		s.Each = append(s.Each, userapi.Each{Name: in.Name, Text: answer.sweep})
+	case varies && len(values) == 0:
+		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "choose its files, or a sweep"})
+	case varies && slices.Contains(values, answer.sweep):
+		s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: "can vary by files or by a sweep, not both"})
+	case varies:
+		s.Each = append(s.Each, userapi.Each{Name: in.Name, Values: values})
+	case len(values) > 0:
+		s.Values[in.Name] = values
+	}
+}
+
+// nameFiles replaces the names of files in a column of the table by the uploaded files.
+func (s *submit) nameFiles(in *definition.Input, column int, files []string) {
+	byName, used := map[string]string{}, map[string]bool{}
+	for _, file := range files {
+		if byName[path.Base(file)] != "" {
+			why := fmt.Sprintf("has two files with the name %s, so the table cannot tell them apart", path.Base(file))
+			s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: why})
+		}
+		byName[path.Base(file)] = file
+	}
+	for i, line := range s.Rows.Rows {
+		if column >= len(line.Cells) || line.Cells[column] == "" {
+			continue
+		}
+		cell := line.Cells[column]
+		name := path.Base(strings.TrimPrefix(cell, "@"))
+		isReference := strings.Contains(cell, ":") && !strings.HasPrefix(cell, "@") && byName[cell] == ""
+		if isReference {
+			continue
+		}
+		s.Rows.Rows[i].Cells = slices.Clone(line.Cells)
+		s.Rows.Rows[i].Cells[column], used[name] = cmp.Or(byName[name], "@"+name), true
+	}
+	maps.DeleteFunc(byName, func(name, _ string) bool { return used[name] })
+	if unused := slices.Sorted(maps.Keys(byName)); len(unused) > 0 {
+		s.notes = append(s.notes, fmt.Sprintf("no row names %s of %s, such as %s",
+			page.Count(len(unused), "file"), in.Name, unused[0]))
+	}
+	for _, file := range byName {
+		delete(s.Files, file[1:])
+	}
+}
+
+// tally is what a sweep would start.
+type tally struct {
+	Jobs     int
+	Counted  bool // else the form has a problem, or a table that is not sent yet
+	Headline string
+	Details  string
+	Notes    []string
+	Differs  bool // the sweep with this name has other values
+
+	Columns []string
+	First   [][]string // rows
+	More    string
+
+	problems []definition.Problem
+}
+
+// count checks and counts the rows of a sweep, and starts nothing.
+func (f *codeForm) count(a *answers, s *submit) *tally {
+	t := &tally{Headline: "The rows are not counted yet", problems: slices.Concat(a.problems, s.problems)}
+	if a.table.unsent {
+		t.Details = "Count sends the table, and starts nothing."
+		return t
+	}
+	var change *userapi.SweepChange
+	if len(t.problems) == 0 {
+		trial := s.SubmitSweep
+		if trial.DryRun = true; s.hasUnsent && ids.ValidSweepName(trial.Name) {
+			trial.Name = ids.NewKey() // such files cannot be compared with those of an earlier submit
+		}
+		var err error
+		change, err = f.Sweeps.Submit(f.ctx, f.user, trial)
+		t.Differs, t.problems = errors.Is(err, sweeps.ErrDiffers), sweepProblems(trial.Name, err)
+	}
+	if len(t.problems) > 0 {
+		first := f.summary(t.problems[:1])[0]
+		t.Details = strings.TrimPrefix(first.Name+": ", ": ") + first.Text
+		return t
+	}
+	t.describe(change, append(s.notes, change.Notes...))
+	return t
+}
+
+// sweepProblems is problemsOf for a submit under a name.
+func sweepProblems(name string, err error) []definition.Problem {
+	if !ids.ValidSweepName(name) {
+		return []definition.Problem{{Name: nameField, Why: ids.SweepNameRule}}
+	}
+	problems := problemsOf(err)
+	for i, p := range problems {
+		if errors.Is(err, sweeps.ErrDiffers) {
+			why := strings.TrimPrefix(p.Why, sweeps.ErrDiffers.Error()+": ")
+			problems[i].Name, problems[i].Why = nameField, strings.ReplaceAll(why, "--replace", "“Replace”")
+		}
+		if p.Value != "" { // the user sees many values
+			problems[i].Why = fmt.Sprintf("the value “%s”: %s", p.Value, p.Why)
+		}
+	}
+	return problems
+}
+
+func (t *tally) describe(change *userapi.SweepChange, notes []string) {
+	t.Jobs, t.Counted, t.Headline = change.Jobs(), true, page.Count(change.Jobs(), "job")
+	for _, note := range notes {
+		t.Notes = append(t.Notes, page.Sentence(note))
+	}
+	if change.New < change.Jobs()+change.Kept {
+		t.Details = fmt.Sprintf("A sweep has this name already. New rows: %d. Rows that run again: %d. Rows that stay: %d.",
+			change.New, change.Again+change.Replaced, change.Kept)
+	}
+
+	names := map[string]string{}
+	for _, row := range change.First {
+		maps.Copy(names, row.Cells)
+	}
+	t.Columns = slices.Sorted(maps.Keys(names))
+	for _, row := range change.First {
+		cells := []string{row.Name}
+		for _, name := range t.Columns {
+			cells = append(cells, row.Cells[name])
+		}
+		t.First = append(t.First, cells)
+	}
+	if more := change.Jobs() + change.Kept - len(t.First); more > 0 {
+		t.More = page.Count(more, "more row")
+	}
+}
+
+// postSweep starts a sweep if the user has pressed Run, and the button has named the right number of jobs. Otherwise
+// it shows the form with that number.
+func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
+	s := f.newSubmit(a)
+	a.tally = f.count(a, s)
+	switch {
+	case len(a.tally.problems) > 0:
+		c.Status(http.StatusUnprocessableEntity)
+		return f.send(c, a, a.tally.problems, key)
+	case a.button != "":
+		return f.send(c, a, nil, key)
+	case a.tally.Jobs > 0 && a.count != strconv.Itoa(a.tally.Jobs): // no job: the form was sent twice
+		a.tally.Notes = append(a.tally.Notes, "Nothing has started yet. Check the number of jobs, then run them.")
+		return f.send(c, a, nil, key)
+	}
+
+	var files []content.File
+	for _, file := range s.Files {
+		files = append(files, content.File{SHA256: file.SHA256, Size: file.Size})
+	}
+	err := f.Sweeps.Hold(f.ctx, f.user, s.Name, files)
+	if err == nil {
+		_, err = f.Sweeps.Submit(f.ctx, f.user, s.SubmitSweep)
+	}
+	if answer := httperror.Classify(err); err != nil && answer.Status != http.StatusInternalServerError {
+		c.Status(answer.Status)
+		return f.send(c, a, sweepProblems(s.Name, err), key)
+	}
+	if err != nil {
+		return err
+	}
+	return page.SeeOther(c, f.path("sweeps", s.Name))
+}

@@ -1,0 +1,132 @@
+package sweeppage
+
+import (
+	"context"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/auth"
+	"consort/coordinator/sweeps"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/setting"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// shownFailures is how many groups of failed rows are not folded.
+const shownFailures = 3
+
+// failures are the failed rows by their reason, the largest group first.
+type failures struct {
+	First, Folded []failure
+	IsError       bool   // else rows were only aborted
+	Others        string // rows in groups that are too small to be listed
+}
+
+// failure is a group of rows that failed for the same reason.
+type failure struct {
+	ID, Title, Reason string
+	Shared, Advice    string
+	RowsURL, RowsText string
+	Row, JobURL       string
+	RetryURL, Button  string // "" if the user cannot retry them
+	ChangeURL, Where  string
+	Cure              *cure // nil if no greater limit would help
+	IsFirst           bool
+}
+
+// cure is a field for more memory or time.
+type cure struct{ Name, Title, Value string }
+
+func (v *sweepView) failures(ctx context.Context, view *userapi.Sweep) *failures {
+	var all []failure
+	others := view.Counts.Failed + view.Counts.Held
+	for i, group := range view.Failures {
+		f := v.newFailure(group.ID, "failure="+group.ID, group.Rows)
+		v.explain(ctx, &f, &group)
+		f.IsFirst, others = i == 0, others-group.Rows
+		all = append(all, f)
+	}
+	if n := view.Counts.Aborted; n > 0 && !(v.Record.Aborting && v.Record.HasWork()) {
+		f := v.newFailure("aborted", phaseCondition(string(uws.Aborted)), n)
+		f.Title = "Aborted: " + page.Count(n, "row")
+		all = append(all, f)
+	}
+
+	n := min(len(all), shownFailures)
+	shown := &failures{First: all[:n], Folded: all[n:], IsError: len(view.Failures) > 0}
+	if others > 0 {
+		shown.Others = page.Count(others, "row")
+	}
+	return shown
+}
+
+func (v *sweepView) newFailure(id, where string, rows int) failure {
+	f := failure{
+		ID: id, Where: where, RowsURL: v.rowsURL("where", where, "phase", ""),
+		RowsText: "Show the " + page.Count(rows, "row"), Button: "Retry these " + number(rows),
+	}
+	if rows == 1 {
+		f.RowsText, f.Button = "Show the row", "Retry it"
+	}
+	if v.may(auth.ChangeJob) {
+		f.RetryURL = v.below("retry")
+		f.ChangeURL = f.RetryURL + "?" + url.Values{"where": {where}}.Encode()
+	}
+	return f
+}
+
+// lacksMemory matches how batch systems and common programs report that a job needed more memory.
+var lacksMemory = regexp.MustCompile(`(?i)needed more memory|out of memory|MemoryError|bad_alloc|cannot allocate memory`)
+
+// explain adds why a group of rows failed, and what to do.
+func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.SweepFailure) {
+	rows := page.Count(group.Rows, "row")
+	f.Title, f.Reason, f.Shared = rows+" ended with", page.PlainError(group.Reason), sharedText(group)
+	if group.Job != "" {
+		f.Row, f.JobURL = group.Row, v.path("jobs", group.Job)
+	}
+	switch class := definition.Class(group.Class); {
+	case group.ID == sweeps.InputFailed:
+		f.Title, f.Reason, f.RetryURL = rows+" got no input", "", ""
+		f.Advice = "The jobs that were to make it failed. Retry those, and these rows follow by themselves."
+	case class == definition.ClassRunLimit:
+		f.Title, f.Reason = rows+" reached the run limit", ""
+		if j, err := v.Jobs.Head(ctx, v.user, "", group.Job); err == nil { // else it was deleted meanwhile
+			had := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
+			f.offer(setting.RunLimitField, "Run limit", had.String(), min(2*had, v.Definition.Duration.Max).String())
+		}
+	case lacksMemory.MatchString(group.Reason):
+		f.Title, f.Reason = rows+" ran out of memory", ""
+		if j, err := v.Jobs.Get(ctx, v.user, "", group.Job); err == nil {
+			had, most := config.Size(j.Spec.Resources.GetMemoryBytes()), config.Size(v.Definition.Limits.Memory.Max)
+			f.offer(definition.ResourcePrefix+"memory", "Memory", had.String(), max(had, min(2*had, most)).String())
+		}
+	case class == definition.ClassUser || class == definition.ClassDefinition:
+		f.Advice = "With the same values, a retry will probably fail again."
+	}
+}
+
+// offer adds a field with a greater limit than the jobs had, if the code allows one.
+func (f *failure) offer(name, title, had, more string) {
+	if f.Advice = "The limit was " + had + "."; more == had {
+		f.Advice += " The code allows no more."
+		return
+	}
+	f.Cure = &cure{name, title, more}
+}
+
+// sharedText returns the varied values that all rows of a group have.
+func sharedText(group *userapi.SweepFailure) string {
+	var texts []string
+	for _, p := range group.Shared {
+		if text := strings.Join(p.Values, " "); text != "" && group.Rows > 1 {
+			texts = append(texts, strings.TrimSpace(p.Name+" = "+text+" "+p.Unit))
+		}
+	}
+	return strings.Join(texts, ", ")
+}

@@ -1,0 +1,160 @@
+package sweeppage
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/ids"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// head is the name of a sweep, its phase, and what its user can do. An address is "" if the user cannot do that.
+type head struct {
+	Phase, Name, Rows, Varies               string
+	Code, CodeURL, Version                  string
+	AgainURL, ShareURL, AbortURL, DeleteURL string
+}
+
+func (v *sweepView) head() head {
+	r := v.Record
+	h := head{
+		Phase: string(r.Phase()), Name: r.Name, Rows: page.Count(int(r.Rows), "row"), Varies: r.Varies,
+		Code: r.Definition, CodeURL: v.path("codes", r.Definition), Version: r.DefinitionVersion,
+	}
+	if ids.IsDraft(r.DefinitionVersion) {
+		h.CodeURL = v.path("codes", r.Definition+"@"+ids.NewestDraft)
+	}
+	if v.may(auth.ShareJob) {
+		h.ShareURL = v.below("share")
+	}
+	if !v.may(auth.ChangeJob) {
+		return h
+	}
+	if r.Owner == v.user.Owner() {
+		h.AgainURL = h.CodeURL + "?from=" + r.Id
+	}
+	if r.HasWork() || r.Counts.GetHeld() > 0 {
+		h.AbortURL = v.below("abort")
+	}
+	if !r.HasWork() {
+		h.DeleteURL = v.below("delete")
+	}
+	return h
+}
+
+// progress answers how far a sweep is.
+type progress struct {
+	Answer, Ended, Problem string
+	Segments               []segment
+}
+
+// segment is the part of the bar for the rows of one phase.
+type segment struct {
+	page.RowCount
+	X, Width, URL string
+}
+
+func (v *sweepView) progress(view *userapi.Sweep) progress {
+	counts := view.Counts
+	p := progress{
+		Ended:   fmt.Sprintf("%s of %s have ended.", number(counts.Ended()), number(counts.Rows)),
+		Problem: page.Sentence(view.Reason),
+	}
+	switch left := time.Duration(view.SecondsLeft * float64(time.Second)); {
+	case !v.Record.HasWork():
+		p.Answer = "Ended after " + page.Duration(view.Ended.Sub(view.Created)) + "."
+		p.Ended = fmt.Sprintf("%s of %s completed.", number(counts.Completed), number(counts.Rows))
+	case v.Record.Aborting:
+		p.Answer = "The sweep is being aborted."
+	case left >= time.Minute:
+		p.Answer = "About " + page.UsualTime(&left) + " left."
+	case left > 0:
+		p.Answer = "Less than a minute left."
+	case counts.Waiting == counts.Rows:
+		p.Answer = "No job has started yet."
+	default:
+		p.Answer = "The time left is not known yet."
+	}
+
+	before := 0
+	for _, c := range page.RowCounts(v.Record) {
+		share := func(rows int) string { return percent(float64(rows) / float64(counts.Rows)) }
+		p.Segments = append(p.Segments, segment{
+			c, share(before), share(c.Rows), v.rowsURL("phase", string(c.Phase), "where", ""),
+		})
+		before += c.Rows
+	}
+	return p
+}
+
+func number(n int) string { return page.Number(int64(n)) }
+
+func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 2, 64) + "%" }
+
+// facts are the chain of a sweep, its fixed values, and what it has used.
+type facts struct {
+	Name                string
+	Sources, Dependents []neighbour
+	Values              []fixedValue
+	Owner, Used         string
+	Created, KeptUntil  time.Time
+	Expired             bool
+	KeepURL             string
+}
+
+// neighbour is another sweep of a chain.
+type neighbour struct{ URL, Name, Progress string }
+
+type fixedValue struct {
+	Name, Text      string
+	Default, Secret bool
+}
+
+func (v *sweepView) facts(view *userapi.Sweep) (*facts, error) {
+	sources, dependents, err := v.Sweeps.Chain(v.user, v.Record)
+	f := &facts{
+		Name: view.Name, Sources: v.neighbours(sources), Dependents: v.neighbours(dependents),
+		Owner: cmp.Or(view.Owner, "anonymous"), Used: coreTime(view.CoreSeconds), Created: view.Created,
+		KeptUntil: view.Destruction, Expired: v.Record.Expired,
+	}
+	for _, p := range view.Values {
+		const longest = 300 // bytes
+		text := strings.Join(p.Values, ", ")
+		if len(text) > longest {
+			text = command.Clip(text, longest) + "…"
+		}
+		f.Values = append(f.Values, fixedValue{p.Name, cmp.Or(text, "“”") + " " + p.Unit, p.Default, p.Secret})
+	}
+	if v.may(auth.ChangeJob) && !f.Expired {
+		f.KeepURL = v.below("keep")
+	}
+	if v.Record.Phase() == uws.Executing {
+		f.Used += " so far"
+	}
+	return f, err
+}
+
+func (v *sweepView) neighbours(sweeps []*state.Sweep) (all []neighbour) {
+	for _, s := range sweeps {
+		all = append(all, neighbour{page.SweepPath(v.root, v.user.Owner(), s), s.Name, page.SweepProgress(s)})
+	}
+	return all
+}
+
+func coreTime(seconds float64) string {
+	switch {
+	case seconds < 120:
+		return fmt.Sprintf("%.0f core seconds", seconds)
+	case seconds < 7200:
+		return fmt.Sprintf("%.0f core minutes", seconds/60)
+	}
+	return fmt.Sprintf("%.1f core hours", seconds/3600)
+}

@@ -1,0 +1,232 @@
+package sweeppage_test
+
+import (
+	"bufio"
+	"fmt"
+	"html"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"go.uber.org/goleak"
+
+	"consort/coordinator"
+	"consort/coordinator/coordtest"
+	"consort/coordinator/definitions"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, coordtest.KnownLeaks()...) }
+
+const spectrum = `format = 2
+name = "spectrum"
+version = "1"
+title = "Spectrum"
+run.command = ["/bin/true"]
+duration = { default = "1h", max = "90m" }
+resources = { memory = { default = "64 MiB", min = "64 MiB", max = "1 GiB" } }
+parameter = [
+  { name = "energy", type = "double", default = 1, unit = "TeV" },
+  { name = "angle", type = "double", default = 0 },
+  { name = "note", default = "<none>" },
+]
+input = [{ name = "earlier", file = "earlier.txt", required = false }]
+
+[[output]]
+name = "answer"
+main = true
+file = "answer.txt"
+values = true
+value = [{ name = "flux", unit = "cm**-2" }]
+
+[[output]]
+name = "map"
+file = "map.png"
+content_type = "image/png"
+`
+
+// world has the sweep "scan" of alice, who is logged in.
+type world struct {
+	*coordtest.World
+	alice *coordtest.Browser
+}
+
+func newWorld(t *testing.T, energies string) world {
+	w := world{World: coordtest.NewWorld(t, func(c *coordinator.Config) {
+		c.Definitions = append(c.Definitions,
+			definitions.Folder{Name: "spectrum", FS: fstest.MapFS{"definition.toml": {Data: []byte(spectrum)}}})
+	})}
+	if errors := w.DefinitionErrors(); len(errors) > 0 {
+		t.Fatal(errors)
+	}
+	w.alice = coordtest.NewBrowser(t, w.Node).Login(coordtest.Alice)
+	count := fmt.Sprint(len(strings.Fields(energies)))
+	w.alice.Submit("/codes/spectrum", "form.name", "scan", "form.count", count, "energy.vary", "on",
+		"energy.list", energies, "angle.vary", "on", "angle.list", "0.5")
+	return w
+}
+
+func (w world) sweep() (s userapi.Sweep) {
+	w.JSON(coordtest.Alice, "/sweeps/scan", &s)
+	return s
+}
+
+func (w world) complete(flux string) {
+	w.Site.TakeLease().Commit(siteapi.Facts{}, coordtest.MainOutput(`{"flux": `+flux+`, "flux_err": 0.213e-12}`),
+		coordtest.Output{Output: "map", Path: "map.png", ContentType: "image/png", Data: []byte(flux)})
+}
+
+func find(t *testing.T, page, pattern string) string {
+	t.Helper()
+	m := regexp.MustCompile(pattern).FindStringSubmatch(page)
+	if m == nil {
+		t.Fatalf("the page lacks %s:\n%s", pattern, page)
+	}
+	return html.UnescapeString(m[1])
+}
+
+var rowName = regexp.MustCompile(`<th scope="row">(?:<a [^>]*>)?([^<_]*)`)
+
+// energies returns the energies of the rows of a page.
+func energies(page string) string {
+	var names []string
+	for _, m := range rowName.FindAllStringSubmatch(page, -1) {
+		names = append(names, m[1])
+	}
+	return strings.Join(names, " ")
+}
+
+func TestPageOfASweep(t *testing.T) {
+	w := newWorld(t, "1 2 3 4 5 6")
+	b := w.alice
+	w.complete("39.7312e-12")
+	w.complete("9.234e-12")
+	w.Site.TakeLease().Fail(definition.ClassDefinition, "the job needed more memory than the 64 MiB it had", siteapi.Facts{})
+	w.Site.TakeLease().Fail(definition.ClassRunLimit, "the job reached its run limit of 1h", siteapi.Facts{})
+	w.Site.TakeLease().Fail(definition.ClassUser, "no <events>", siteapi.Facts{})
+
+	page := b.Open(200, "/sweeps/scan")
+	coordtest.CheckHas(t, page, "5 of 6 have ended.", "2 completed", "3 failed", "1 waiting", "&lt;none&gt;",
+		"1 row ran out of memory", `name="resource_memory" value="128MiB"`, `name="EXECUTIONDURATION" value="1h30m"`,
+		"<code>no &lt;events&gt;</code>", "10⁻¹² cm⁻²", `39.73 <span class="err">± 0.21</span>`, `/results/map"`,
+		`<path class="trace`, ">Failed</text>", ">To come</text>", `<option value="flux" selected>`)
+	for query, want := range map[string]string{
+		"": "1 2 3 4 5 6", "order=desc": "6 5 4 3 2 1", "sort=flux": "2 1 3 4 5 6", "phase=ERROR": "3 4 5",
+		"sort=flux&order=desc": "1 2 3 4 5 6", "where=energy+>+1+and+energy<4": "2 3", "where=flux>1": "",
+	} {
+		if got := energies(b.Open(200, "/sweeps/scan?"+query)); got != want {
+			t.Errorf("?%s: got the rows %q, want %q", query, got, want)
+		}
+	}
+	coordtest.CheckHas(t, b.Open(400, "/sweeps/scan?where=mass>1"), "there is no column")
+	filtered := b.Open(200, "/sweeps/alice:scan?phase=COMPLETED")
+	table := b.Open(200, find(t, filtered, `href="([^"]*)">CSV`))
+	link := b.Open(200, find(t, filtered, `data-link="([^"]*)"`))
+	sent := w.Get(strings.TrimPrefix(link, w.URL)).Text()
+	if strings.Count(table, "COMPLETED") != 2 || strings.Contains(table+sent, "no <events>") || !strings.Contains(sent, "<VOTABLE") {
+		t.Errorf("want the two completed rows in the download and by the link for TOPCAT, got:\n%s\n%s", table, sent)
+	}
+	w.Want(404, w.Get(strings.TrimPrefix(link, w.URL)+"x"))
+
+	retry := "/sweeps/" + w.sweep().ID + "/retry"
+	where := find(t, page, `(?s)ran out of memory.*?name="form.where" value="([^"]*)"`)
+	coordtest.CheckHas(t, b.Open(200, retry+"?where="+url.QueryEscape(where)), "Retry 1 row", `placeholder="3"`)
+	refused := b.Send(coordtest.Form(retry, "form.where", where, "energy", "much"))
+	coordtest.CheckHas(t, refused.Text(), "Nothing was changed.", `value="much"`)
+	b.Submit(retry, "form.where", where, "resource_memory", "128MiB", "energy", "")
+	coordtest.WaitFor(t, "the new job of row 3", func() bool {
+		page = b.Open(200, "/sweeps/scan?where=energy=3")
+		return strings.Contains(page, `<th scope="row"><a`)
+	})
+	coordtest.CheckHas(t, page, "2 failed", "Changed by a retry", ">128MiB<")
+
+	job := b.Open(200, find(t, page, `<th scope="row"><a href="([^"]*)"`))
+	coordtest.CheckHas(t, job, `of the sweep <a href="/sweeps/scan">scan</a>`)
+	coordtest.CheckHas(t, b.Open(200, find(t, job, `Replaces the job <a href="([^"]*)"`)), "Was replaced by the job")
+}
+
+func TestRowsKeepTheirPlacesInAnOpenPage(t *testing.T) {
+	w := newWorld(t, "1 2")
+	w.complete("5e-12")
+	answer, stop := w.alice.Follow(find(t, w.alice.Open(200, "/sweeps/scan?sort=flux"), `data-live="([^"]*)"`), "same-origin")
+	defer stop()
+	w.complete("3e-12")
+
+	events := bufio.NewScanner(answer.Body)
+	events.Buffer(nil, 1<<20)
+	for events.Scan() {
+		if event := strings.ReplaceAll(events.Text(), `\"`, `"`); strings.Contains(event, ">3.00 <") {
+			if got := energies(event); got != "1 2" {
+				t.Errorf("after an update, the rows are %q, want 1 2", got)
+			}
+			return
+		}
+	}
+	t.Errorf("the stream ended without the second value: %v", events.Err())
+}
+
+func TestChangesAndRights(t *testing.T) {
+	w := newWorld(t, "1 2")
+	alice, bob, path := w.alice, coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob), "/sweeps/"+w.sweep().ID
+	w.complete("1")
+	alice.Submit("/codes/spectrum", "form.name", "next", "form.count", "2", "earlier.sweep", "sweep:scan/answer")
+	coordtest.CheckHas(t, alice.Open(200, path), `Is used by <a href="/sweeps/next">`)
+	bob.Open(404, path)
+
+	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/share", "user", "nobody")).Text(), "There is no user")
+	coordtest.CheckHas(t, alice.Open(200, alice.Submit(path+"/share", "user", "bob")), "The user bob")
+	if page := bob.Open(200, "/sweeps/alice:scan"); strings.Contains(page, "Abort…") || strings.Contains(page, "/sweeps/next") {
+		t.Errorf("a reader sees a button or a sweep of the owner:\n%s", page)
+	}
+	shared := bob.Open(200, "/jobs?shared=1")
+	if !strings.Contains(shared, `href="`+path+`"`) || strings.Contains(shared, `<tr id="j`) {
+		t.Errorf("want the shared sweep as one line, got:\n%s", shared)
+	}
+	for _, change := range []string{"retry", "abort", "delete", "keep", "share"} {
+		bob.Open(403, path+"/"+change)
+		w.Want(http.StatusForbidden, bob.Send(coordtest.Form(path+"/"+change)))
+		alice.Open(200, path+"/"+change)
+	}
+
+	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/keep", "until", "2001-01-01")).Text(), "lies in the past")
+	alice.Submit(path+"/keep", "until", "")
+	alice.Submit(path + "/abort")
+	coordtest.WaitFor(t, "the end of the sweep", func() bool { return w.sweep().Phase == "ABORTED" })
+	coordtest.CheckHas(t, alice.Open(200, path), "Aborted: 1 row", "Delete…")
+	alice.Submit(path + "/delete")
+	alice.Open(404, path)
+}
+
+func TestLargeSweep(t *testing.T) {
+	w := newWorld(t, "1")
+	b := w.alice
+	b.Submit("/codes/spectrum", "RUNID", "older job")
+	b.Submit("/codes/spectrum", "form.name", "large", "form.count", "1201", "energy.vary", "on", "energy.list", "1..1201")
+	page := b.Open(200, "/sweeps/large?page=13")
+	coordtest.CheckHas(t, page, "A sample of 1\u202f000 of the 1\u202f201 rows.", "Rows 1\u202f201–1\u202f201 of", ">Previous<")
+
+	// A page of the list reads at most 750 jobs, so the older job shows that those of the rows are not read.
+	coordtest.WaitFor(t, "the jobs of 800 rows", func() bool {
+		return strings.Contains(b.Open(200, "/sweeps/large?where=800"), `<th scope="row"><a`)
+	})
+	for _, path := range []string{"/jobs", "/jobs?phase=waiting", "/jobs?definition=spectrum", "/"} {
+		list := b.Open(200, path)
+		coordtest.CheckHas(t, list, `href="/sweeps/large"`, "1\u202f201 waiting", "older job")
+		if n := strings.Count(list, `href="/jobs/j`); n != 1 {
+			t.Errorf("%s has %d single jobs, want 1", path, n)
+		}
+	}
+	if list := b.Open(200, "/jobs?phase=failed"); strings.Contains(list, "/sweeps/") {
+		t.Errorf("a sweep without failed rows is among the failed jobs:\n%s", list)
+	}
+	coordtest.CheckHas(t, b.Open(200, "/jobs?search=LARGE"), `href="/sweeps/large"`)
+	coordtest.CheckHas(t, b.Open(200, "/jobs?param=energy=800"), ">800</a>")
+	if n := strings.Count(w.GetAs(coordtest.Alice, "/rest/spectrum").Text(), "<uws:jobref"); n < 802 {
+		t.Errorf("the list of UWS has %d jobs, want also those of the rows", n)
+	}
+}

@@ -1,0 +1,97 @@
+package sweeps
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/state"
+	"consort/shared/userapi"
+)
+
+// Head returns the record of a sweep that p may read, without the work of Open.
+func (s *Service) Head(ctx context.Context, p auth.Principal, name string) (*state.Sweep, error) {
+	return s.find(ctx, p, name, auth.ReadJob)
+}
+
+// Repeat returns a submit with the values and rows of the sweep, without secrets and without what retries have changed.
+// It has a table only if the rows are not all combinations of their values, or have names of their own. Like
+// Fixed, it is only for the owner.
+func (s *Sheet) Repeat() userapi.SubmitSweep {
+	r := userapi.SubmitSweep{Name: s.Record.Name, Definition: s.Record.Definition, Settings: s.Settings()}
+	r.Values, r.Files = s.Fixed()
+
+	var own []int // the columns that do not come from other sweeps
+	for column, name := range s.plan.Columns {
+		if it := s.plan.Rows[0].Cells[column]; it.Sweep != "" {
+			r.Each = append(r.Each, userapi.Each{Name: name, Text: "sweep:" + it.Sweep + "/" + it.Result})
+		} else {
+			own = append(own, column)
+		}
+	}
+	table := s.ownTable(own, r.Files)
+	if each := combined(table); each != nil && !s.hasOwnNames() || len(own) == 0 {
+		r.Each = append(r.Each, each...)
+		return r
+	}
+
+	if r.Rows = table; len(table.Rows) == s.Len() && len(r.Each) == 0 {
+		table.Columns = slices.Insert(table.Columns, 0, rowColumn)
+		for i := range table.Rows {
+			table.Rows[i].Cells = slices.Insert(table.Rows[i].Cells, 0, s.Name(i))
+		}
+	}
+	return r
+}
+
+// hasOwnNames reports whether the rows have names that do not come from their only value.
+func (s *Sheet) hasOwnNames() bool {
+	first := s.plan.Rows[0]
+	return len(first.Cells) == 1 && !strings.Contains(first.Cells[0].Text, first.Name)
+}
+
+// ownTable returns the different lines that some columns have, and adds their files to files.
+func (s *Sheet) ownTable(columns []int, files map[string]userapi.SweepFile) *userapi.RowsTable {
+	table, seen := new(userapi.RowsTable), map[string]bool{}
+	for _, column := range columns {
+		table.Columns = append(table.Columns, s.plan.Columns[column])
+	}
+	for _, row := range s.plan.Rows {
+		var cells []string
+		for _, column := range columns {
+			it := row.Cells[column]
+			if it.SHA256 != "" {
+				key := it.SHA256 + "/" + it.Text
+				it.Text, files[key] = "@"+key, s.plan.fileView(it)
+			}
+			cells = append(cells, it.Text)
+		}
+		if line := fmt.Sprintf("%q", cells); !seen[line] || len(columns) == len(row.Cells) {
+			seen[line], table.Rows = true, append(table.Rows, userapi.TableLine{Cells: cells})
+		}
+	}
+	return table
+}
+
+// combined returns the values of each column if the lines of a table are all their combinations, else nil.
+func combined(table *userapi.RowsTable) (all []userapi.Each) {
+	combinations := 1
+	for column, name := range table.Columns {
+		each, seen := userapi.Each{Name: name}, map[string]bool{}
+		for _, line := range table.Rows {
+			if cell := line.Cells[column]; !seen[cell] {
+				seen[cell], each.Values = true, append(each.Values, cell)
+			}
+		}
+		if combinations *= len(each.Values); seen[""] || combinations > len(table.Rows) {
+			return nil
+		}
+		all = append(all, each)
+	}
+	if combinations != len(table.Rows) {
+		return nil
+	}
+	return all
+}
