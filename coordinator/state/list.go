@@ -41,8 +41,8 @@ type ListQuery struct {
 	LabelStart string
 	// WithoutRows leaves out the jobs of the rows of sweeps, at no cost. SharedWith keeps those that were shared alone.
 	WithoutRows bool
-	// Sweeps adds sweeps to a Page. A sweep is in each phase that one of its rows has, and Search looks in its name.
-	// Site and Filter do not apply to sweeps.
+	// Sweeps adds sweeps to a Page. A sweep is in each phase that one of its rows has. A Search looks in its name, and
+	// has its sweeps on the first page. Site and Filter do not apply to sweeps.
 	Sweeps bool
 	// Limit is the greatest number of jobs; 0 for all.
 	Limit int
@@ -117,7 +117,7 @@ func (v *View) List(q ListQuery) iter.Seq2[*Job, error] {
 // JobPage is a part of a list.
 type JobPage struct {
 	Jobs   []*Job   // newest first
-	Sweeps []*Sweep // likewise, if the query asks for them; they count for the limit
+	Sweeps []*Sweep // likewise, if the query asks for them
 	// Next is the cursor of the next page, empty at the end of the list. A page can have fewer jobs than the limit, or
 	// none, although there are more: the work for one page is limited.
 	Next string
@@ -138,17 +138,19 @@ func (v *View) Page(q ListQuery) (*JobPage, error) {
 	}
 	defer l.close()
 
-	if q.Sweeps {
-		l.openSweeps(from)
-	}
-
 	page, lastUs := new(JobPage), int64(0)
+	if q.Sweeps {
+		if err := l.addSweeps(page, from); err != nil {
+			return nil, err
+		}
+	}
+	limit := max(q.Limit, 1) + len(page.Sweeps)
 	for reads := 0; ; reads++ {
 		newest, createdUs, id := l.newest()
 		if newest == nil {
 			return page, nil
 		}
-		if len(page.Jobs)+len(page.Sweeps) == max(q.Limit, 1) || reads == maxPageReads {
+		if len(page.Jobs)+len(page.Sweeps) == limit || reads == maxPageReads {
 			page.Next = cursorAt(lastUs)
 			return page, nil
 		}

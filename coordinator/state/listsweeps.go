@@ -24,6 +24,32 @@ func (l *mergedList) openParts(list key, from int64) {
 	}
 }
 
+// maxFoundSweeps is how many sweeps a search finds.
+const maxFoundSweeps = 20
+
+// addSweeps adds the sweeps to the sources of a list. Those of a search go into its first page at once, because they
+// are older than their jobs, of which it can find very many.
+func (l *mergedList) addSweeps(page *JobPage, from int64) error {
+	if l.query.Search == "" {
+		l.openSweeps(from)
+		return nil
+	}
+	sweeps := &mergedList{reader: l.reader, query: l.query}
+	defer sweeps.closeSources()
+	if l.query.Cursor == "" {
+		sweeps.openSweeps(from)
+	}
+	for range maxPageReads {
+		if newest, _, _ := sweeps.newest(); newest == nil || len(page.Sweeps) == maxFoundSweeps {
+			break
+		}
+		if err := sweeps.addNextSweep(page); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // openSweeps adds the lists of sweeps to the sources. Their keys end like those of jobs.
 func (l *mergedList) openSweeps(from int64) {
 	q := &l.query

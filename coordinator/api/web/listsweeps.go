@@ -19,8 +19,8 @@ func withSweeps(q jobs.Query) jobs.Query {
 	return q
 }
 
-// addSweeps puts sweeps between the jobs of a list.
-func (l *jobList) addSweeps(rows []row, sweeps []*state.Sweep) []row {
+// addSweeps puts sweeps between the jobs of a list. Those that a search has found come first.
+func (l *jobList) addSweeps(others []row, sweeps []*state.Sweep) (rows []row) {
 	for _, s := range sweeps {
 		r := row{
 			Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
@@ -33,7 +33,9 @@ func (l *jobList) addSweeps(rows []row, sweeps []*state.Sweep) []row {
 		}
 		rows = append(rows, r)
 	}
-	slices.SortStableFunc(rows, func(a, b row) int { return b.Created.Compare(a.Created) })
+	if rows = append(rows, others...); !l.filters.Has("search") {
+		slices.SortStableFunc(rows, func(a, b row) int { return b.Created.Compare(a.Created) })
+	}
 	return rows
 }
 

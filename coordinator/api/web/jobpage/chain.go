@@ -31,5 +31,11 @@ func (v *jobView) relatives(ctx context.Context, d *jobData) (all []relative) {
 	add("Replaces", d.Replaces)
 	add("Was replaced by", d.ReplacedBy)
 	add("Got no input from", d.FailedBy)
+	for _, in := range d.Spec.Inputs {
+		if !d.phase().Final() {
+			add("Waits for", in.Awaits())
+		}
+		add("Gathers the results of", in.Gathering.GetSweep())
+	}
 	return all
 }

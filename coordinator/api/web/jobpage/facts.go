@@ -147,7 +147,7 @@ func (v *jobView) addInputs(ctx context.Context, d *jobData, f *jobFacts) error 
 		if in.SHA256 != "" {
 			fact.Size = page.Bytes(in.Size)
 		}
-		if in.URL == "" && d.phase() != uws.Archived {
+		if in.URL == "" && in.SHA256 != "" && d.phase() != uws.Archived { // an awaited file has no SHA-256
 			fact.URL = v.path("rest", d.Job.Job.Definition, d.Id, "parameters", numberedRole(in.Role, ofRole[in.Role]))
 		}
 		if in.Job != "" {

@@ -112,7 +112,7 @@ func TestPageOfASweep(t *testing.T) {
 
 	page := b.Open(200, "/sweeps/scan")
 	coordtest.CheckHas(t, page, "5 of 6 have ended.", "2 completed", "3 failed", "1 waiting", "&lt;none&gt;",
-		"1 row ran out of memory", `name="resource_memory" value="128MiB"`, `name="EXECUTIONDURATION" value="1h30m"`,
+		"1 row ran out of memory", `name="resource_memory" value="128 MiB"`, `name="EXECUTIONDURATION" value="1h30m"`,
 		"<code>no &lt;events&gt;</code>", "10⁻¹² cm⁻²", `39.73 <span class="err">± 0.21</span>`, `/results/map"`,
 		`<path class="trace`, ">Failed</text>", ">To come</text>", `<option value="flux" selected>`)
 	for query, want := range map[string]string{
@@ -143,7 +143,7 @@ func TestPageOfASweep(t *testing.T) {
 		page = b.Open(200, "/sweeps/scan?where=energy=3")
 		return strings.Contains(page, `<th scope="row"><a`)
 	})
-	coordtest.CheckHas(t, page, "2 failed", "Changed by a retry", ">128MiB<")
+	coordtest.CheckHas(t, page, "2 failed", "Changed by a retry", ">128 MiB<")
 
 	job := b.Open(200, find(t, page, `<th scope="row"><a href="([^"]*)"`))
 	coordtest.CheckHas(t, job, `of the sweep <a href="/sweeps/scan">scan</a>`)
@@ -176,6 +176,8 @@ func TestChangesAndRights(t *testing.T) {
 	w.complete("1")
 	alice.Submit("/codes/spectrum", "form.name", "next", "form.count", "2", "earlier.sweep", "sweep:scan/answer")
 	coordtest.CheckHas(t, alice.Open(200, path), `Is used by <a href="/sweeps/next">`)
+	gathering := alice.Submit("/codes/spectrum", "earlier.ref", "sweep:scan/answer")
+	coordtest.CheckHas(t, alice.Open(200, gathering), `Waits for the sweep <a href="/sweeps/scan">`)
 	bob.Open(404, path)
 
 	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/share", "user", "nobody")).Text(), "There is no user")
