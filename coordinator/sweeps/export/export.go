@@ -36,8 +36,9 @@ type Format struct {
 	Name        string // also the ending of its files
 	ContentType string
 
-	aliases    []string
-	plainNames bool // names have only letters, digits and "_"
+	aliases []string
+	// rename returns the name of a column as the format allows it.
+	rename func(string) string
 	// unit returns a unit as the format has it, or "" if it needs a column of its own.
 	unit func(string) string
 	// prepare notes what the format cannot hold as it is.
@@ -48,16 +49,19 @@ type Format struct {
 var formats = []*Format{
 	{
 		Name: "csv", ContentType: "text/csv; charset=utf-8; header=present",
-		unit: func(string) string { return "" }, prepare: prepareCSV, write: writeCSV,
-	},
-	{Name: "ecsv", ContentType: "text/plain; charset=utf-8", unit: ecsvUnit, prepare: prepareECSV, write: writeECSV},
-	{
-		Name: "vot", ContentType: votable.ContentType, aliases: []string{"votable", "xml"}, plainNames: true,
-		unit: voUnit, prepare: prepareVOTable, write: writeVOTable,
+		rename: oneLine, unit: func(string) string { return "" }, prepare: prepareCSV, write: writeCSV,
 	},
 	{
-		Name: "fits", ContentType: "application/fits", aliases: []string{"fit"}, plainNames: true,
-		unit: fitsUnit, prepare: prepareFITS, write: writeFITS,
+		Name: "ecsv", ContentType: "text/plain; charset=utf-8",
+		rename: asciiName, unit: ecsvUnit, prepare: prepareECSV, write: writeECSV,
+	},
+	{
+		Name: "vot", ContentType: votable.ContentType, aliases: []string{"votable", "xml"},
+		rename: plainName, unit: voUnit, prepare: prepareVOTable, write: writeVOTable,
+	},
+	{
+		Name: "fits", ContentType: "application/fits", aliases: []string{"fit"},
+		rename: plainName, unit: fitsUnit, prepare: prepareFITS, write: writeFITS,
 	},
 }
 

@@ -49,7 +49,7 @@ func (f *File) chooseNames() {
 	taken, keeps := map[string]bool{}, make([]bool, len(f.columns))
 	for _, ours := range []bool{true, false} {
 		for i, c := range f.columns {
-			if lower := strings.ToLower(c.name); c.isOurs == ours && !taken[lower] && f.allowedName(c.name) == c.name {
+			if lower := strings.ToLower(c.name); c.isOurs == ours && !taken[lower] && f.format.rename(c.name) == c.name {
 				taken[lower], keeps[i] = true, true
 			}
 		}
@@ -60,7 +60,7 @@ func (f *File) chooseNames() {
 		if keeps[i] {
 			continue
 		}
-		base := f.allowedName(c.name)
+		base := f.format.rename(c.name)
 		name := base
 		for n := 2; taken[strings.ToLower(name)]; n++ {
 			name = fmt.Sprint(base, "_", n)
@@ -73,17 +73,24 @@ func (f *File) chooseNames() {
 	}
 }
 
-func (f *File) allowedName(name string) string {
-	if !f.format.plainNames {
-		return oneLine(name)
-	}
+// asciiName is for ECSV, about whose other names STILTS warns.
+func asciiName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r > '~' {
+			return '_'
+		}
+		return r
+	}, oneLine(name))
+}
+
+func plainName(name string) string {
 	name = strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
 			return r
 		}
 		return '_'
 	}, name)
-	if name[0] <= '9' {
+	if name == "" || name[0] <= '9' {
 		name = "_" + name
 	}
 	return name[:min(len(name), maxPlainName)]

@@ -116,7 +116,8 @@ func TestAstropyAndSTILTS(t *testing.T) {
 		{0, "fits", "good", "1|1|1||||"},
 		{0, "vot", "note", "|||=\"a\", 'b'\n# c|||"},
 		{0, "ecsv fits", "note", `|||="a", 'b'\n# c|||`},
-		{0, "csv ecsv", "χ²/dof", "|||1.5|||"},
+		{0, "csv", "χ²/dof", "|||1.5|||"},
+		{0, "ecsv", "__/dof", "|||1.5|||"},
 		{0, "vot fits", "___dof", "|||1.5|||"},
 		{0, "ecsv fits", "flux", "||||2.5|| [1e-17 erg / (Angstrom cm2 s)]"},
 		{0, "vot", "flux", "||||2.5|| [1e-23 J / (cm2 nm s)]"},
@@ -137,8 +138,8 @@ func TestAstropyAndSTILTS(t *testing.T) {
 	wantInSTILTS(t, programs[1], files[:4],
 		`replacecol period (double)period; keepcols "period stars phase"; rowrange 3 5`,
 		"11.25 3 COMPLETED; -Infinity 5853498713190525697 COMPLETED;   COMPLETED")
-	wantInSTILTS(t, programs[1], files[4:8], `replacecol flux (double)flux; keepcols "row id flux"; head 1`,
-		"a 5853498713190525696 1.5")
+	wantInSTILTS(t, programs[1], files[4:8], `replacecol flux (double)flux; keepcols "id flux"; head 1`,
+		"5853498713190525696 1.5")
 	if report := output(t, programs[1], "votlint", "votable="+files[2]); len(report) > 0 {
 		t.Errorf("votlint reports, but should not:\n%s", report)
 	}

@@ -38,11 +38,16 @@ func writeCSV(f *File, w *bufio.Writer) error {
 		if c.isText() {
 			return appendCSVText(line, cell)
 		}
-		if strings.HasSuffix(cell, "Inf") { // the only spelling that Java and Python both read
-			cell = strings.TrimPrefix(cell, "+") + "inity"
-		}
-		return append(line, cell...)
+		return appendNumber(line, cell)
 	})
+}
+
+// appendNumber writes Infinity in full, the only spelling that STILTS and astropy both read.
+func appendNumber(line []byte, number string) []byte {
+	if strings.HasSuffix(number, "Inf") {
+		number = strings.TrimPrefix(number, "+") + "inity"
+	}
+	return append(line, number...)
 }
 
 // appendCSVText also quotes semicolons and tabs, at which spreadsheets in some countries would begin a new cell.
@@ -74,7 +79,7 @@ var (
 	ecsvTypes = map[returned.Type]string{
 		returned.Text: "string", returned.Whole: "int64", returned.Number: "float64", returned.Boolean: "bool",
 	}
-	ecsvWords = map[string]string{"": `""`, "true": "True", "false": "False", "NaN": "nan", "+Inf": "inf", "-Inf": "-inf"}
+	ecsvWords = map[string]string{"": `""`, "true": "True", "false": "False"}
 )
 
 func writeECSV(f *File, w *bufio.Writer) error {
@@ -89,11 +94,11 @@ func writeECSV(f *File, w *bufio.Writer) error {
 		if word, found := ecsvWords[cell]; found {
 			cell = word
 		}
-		return append(line, cell...)
+		return appendNumber(line, cell)
 	})
 }
 
-// writeECSVHeader writes YAML, whose strings in double quotes have the escapes of Go.
+// writeECSVHeader writes YAML, whose strings in double quotes have the escapes of Go. STILTS reads only ASCII there.
 func writeECSVHeader(f *File, w *bufio.Writer) {
 	optional := func(format, text string) {
 		if text != "" {
@@ -103,20 +108,20 @@ func writeECSVHeader(f *File, w *bufio.Writer) {
 	var names []string
 	w.WriteString("# %ECSV 1.0\n# ---\n# datatype:\n")
 	for _, c := range f.columns {
-		fmt.Fprintf(w, "# - {name: %q, datatype: %s", c.name, ecsvTypes[c.kind()])
-		optional(", unit: %q", c.unit)
-		optional(", description: %q", c.description)
-		optional(", meta: {ucd: %q}", c.ucd)
+		fmt.Fprintf(w, "# - {name: %+q, datatype: %s", c.name, ecsvTypes[c.kind()])
+		optional(", unit: %+q", c.unit)
+		optional(", description: %+q", c.description)
+		optional(", meta: {ucd: %+q}", c.ucd)
 		w.WriteString("}\n")
 		names = append(names, string(appendQuoted(nil, c.name)))
 	}
 
-	fmt.Fprintf(w, "# meta:\n#   name: %q\n", f.table.name)
+	fmt.Fprintf(w, "# meta:\n#   name: %+q\n", f.table.name)
 	if len(f.Notes) > 0 {
 		w.WriteString("#   comments:\n")
 	}
 	for _, note := range f.Notes {
-		fmt.Fprintf(w, "#   - %q\n", note)
+		fmt.Fprintf(w, "#   - %+q\n", note)
 	}
 	fmt.Fprintln(w, strings.Join(names, " "))
 }
