@@ -199,8 +199,8 @@ func (s *sweepBench) measureTable(ctx context.Context, compare bool) error {
 	}
 
 	var tables, lists, pages times
-	for i := range 5 * sweepRepeats {
-		err = errors.Join(err, pages.add(readPage))
+	for i := 0; i < 5*sweepRepeats && err == nil; i++ {
+		err = pages.add(readPage)
 		if i < sweepRepeats {
 			err = errors.Join(err, tables.add(readTable), lists.add(readList))
 		}
