@@ -14,7 +14,7 @@ import (
 )
 
 // finish stops the load, and reads everything from every node. Then it checks the history.
-func (l *load) finish() {
+func (l *load) finish(moreChecks ...func()) {
 	l.leader()
 	l.stopUsers()
 	l.repeatOpenCreates()
@@ -24,9 +24,12 @@ func (l *load) finish() {
 	for _, node := range l.nodes {
 		user{l, node}.checkNode()
 	}
+	for _, check := range moreChecks {
+		check()
+	}
 	l.checkSameState()
 
-	l.violations = append(l.violations, checkHistory(l.operations)...)
+	l.violations = append(l.violations, checkHistory(slices.DeleteFunc(slices.Clone(l.operations), isOfChain))...)
 	for _, v := range l.violations[:min(10, len(l.violations))] {
 		l.t.Error(v)
 	}

@@ -17,7 +17,8 @@ import (
 type load struct {
 	*cluster
 	history
-	jobs jobs
+	jobs   jobs
+	chains []*chain // that have ended
 
 	stopUsers, stopSites func()
 

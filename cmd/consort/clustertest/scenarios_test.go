@@ -51,6 +51,7 @@ func TestHistories(t *testing.T) {
 func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
 	l := s.newLoad(t)
 	l.begin(3 * s.size)
+	l.beginChains()
 
 	_, hasPrograms := l.deployment.(*programs)
 	chosen := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
@@ -70,7 +71,7 @@ func (s setup) runFaults(t *testing.T, seed uint64, total *summary) {
 		}
 		total.addFault(f, l.suffer(f, node))
 	}
-	l.finish()
+	l.finish(l.checkChains)
 	total.addRun(l)
 }
 

@@ -110,6 +110,8 @@ func (s *site) work(ctx context.Context) {
 			a := attempt{s, siteapi.AttemptRef{Job: l.Job, Epoch: l.Epoch}, l.Label}
 			if l.Adopt || rand.IntN(10) == 0 { // Adopt: the first answer with this lease was lost
 				s.workOn(ctx, a.ref, a.giveBack)
+			} else if isDoomed(&l) {
+				s.workOn(ctx, a.ref, a.fail)
 			} else {
 				s.workOn(ctx, a.ref, a.run)
 			}
@@ -170,6 +172,14 @@ func (a attempt) run(ctx context.Context) {
 		}
 		return a.commit(ctx, node) // also if the upload was refused: an earlier commit may be the reason
 	})
+}
+
+func (a attempt) fail(ctx context.Context) {
+	if a.confirm(ctx) == done {
+		a.untilAnswered(ctx, func(node int) outcome {
+			return a.post(ctx, node, "fail", siteapi.FailRequest{Class: "user", Message: doomed}, nil).outcome
+		})
+	}
 }
 
 // giveBack returns the lease, and then tries to use it. That must be refused.
