@@ -238,7 +238,7 @@ func TestInputsFromJobs(t *testing.T) {
 	w := newWorld(t)
 	source := w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN")
 	from := func(result string) string { return "consort:" + coordtest.JobID(source) + "/" + result }
-	w.WantWords(w.PostAs(coordtest.Alice, "/rest/trial", 400, "data", from("answer")).Text(), "no results", "QUEUED")
+	w.WantWords(w.PostAs(coordtest.Alice, "/rest/trial", 400, "data", from("image")).Text(), `no result "image"`)
 	outputs := []coordtest.Output{coordtest.MainOutput("main")}
 	for i := range 120 {
 		outputs = append(
