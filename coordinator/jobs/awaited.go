@@ -38,7 +38,8 @@ func exactReference(in *command.Input) definition.Reference {
 
 // mustAwait reports whether the results of a job cannot be taken now. See Request.Late.
 func mustAwait(j *state.Job, late bool) bool {
-	return !uws.Phase(j.Phase).Final() || late && (!state.HasCompleted(j) || j.ReplacedBy != "")
+	mayBeReplaced := j.Sweep != "" || len(j.Awaits) > 0 || j.ReplacedBy != "" // all rows must follow it then
+	return !uws.Phase(j.Phase).Final() || late && (!state.HasCompleted(j) || mayBeReplaced)
 }
 
 // awaitJob returns the input for a result that a job may make. result can have a path.

@@ -46,6 +46,8 @@ type Request struct {
 	// Late is for the job of a row, which is created long after its request. It waits also for a job or sweep that has
 	// failed or was replaced, so that it fails, or follows, like the jobs of earlier rows.
 	Late bool
+	// RowByRow are inputs for which Late does not count, because their sweep follows their sources itself.
+	RowByRow []string
 	// For is the id of the draft or sweep that the request changes. Its inputs must not wait for that.
 	For string
 }

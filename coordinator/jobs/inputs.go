@@ -148,7 +148,7 @@ func (s *Service) jobInput(
 		return nil, err
 	}
 	member = strings.TrimSuffix(member, "/")
-	if mustAwait(j.Job, r.Late) {
+	if mustAwait(j.Job, r.Late && !slices.Contains(r.RowByRow, declared.Name)) {
 		return s.awaitJob(j, declared, strings.TrimSuffix(name+"/"+member, "/"))
 	}
 	return s.resultInput(ctx, j, declared, name, member, lists)

@@ -120,12 +120,13 @@ func (s *Service) renew(ctx context.Context, f *follower) error {
 	return err
 }
 
-// renewRow lets the sweep of a job make the new one, because it keeps the secrets, and counts its jobs.
+// renewRow lets the sweep of a job make the new one, because it keeps the secrets, and counts its jobs. In an
+// aborted sweep, the row counts as aborted until the sweep goes on.
 func (s *Service) renewRow(ctx context.Context, f *follower) error {
 	var body *command.ResetRows
 	err := s.cfg.State.View(func(v *state.View) error {
 		sweep, err := v.Sweep(f.Sweep)
-		if err != nil || !sweep.IsVisible() || sweep.Aborting {
+		if err != nil || !sweep.IsVisible() {
 			return err
 		}
 		row, err := v.RowOf(f.Job)

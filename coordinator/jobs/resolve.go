@@ -81,7 +81,12 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 		return err
 	}
 
-	// Requests are checked too, but two of them at the same time can close a cycle, and so can new rows.
+	// Requests are checked too, but two of them at the same time can close a cycle, and so can new rows. Each cycle has
+	// a job that was a draft, or that waits for a sweep or a newer job. Checking all jobs of a chain would be quadratic.
+	looksAhead := func(in *command.Input) bool { return in.Awaits() != "" && (in.Gathering != nil || in.FromJob > id) }
+	if f.PlaceUs == f.CreatedUs && !slices.ContainsFunc(f.outlook.inputs, looksAhead) {
+		return nil
+	}
 	downstream, err := v.Downstream(id)
 	if cycle := cycleError(downstream, f.outlook.inputs); cycle != nil {
 		f.outlook = &outlook{condition: condition{failure: failureText(cycle)}}

@@ -47,6 +47,9 @@ type expansion struct {
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {
 	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse, Key: r.Key}
 	e.readFixed(p, r.Values)
+	if err := e.markGathered(ctx, p); err != nil {
+		return nil, err
+	}
 	if r.Rows != nil {
 		e.readTable(r.Rows)
 	}
@@ -86,6 +89,24 @@ func (e *expansion) readFixed(p *plan, given map[string][]string) {
 			}
 		}
 	}
+}
+
+// markGathered sets item.Gathers of the fixed inputs. The check of the rows reports a sweep that does not exist.
+func (e *expansion) markGathered(ctx context.Context, p *plan) error {
+	for name, items := range p.Fixed {
+		for i, it := range items {
+			ref, gathers := definition.ParseReference(it.Text).Sweep()
+			if !gathers || it.SHA256 != "" || e.definition.Input(name) == nil {
+				continue
+			}
+			source, err := e.service.find(ctx, e.caller, ref.Sweep, auth.ReadJob)
+			if err != nil && !errors.Is(err, command.ErrNotFound) {
+				return err
+			}
+			items[i].Gathers = fmt.Sprint(source.GetId(), " ", source.GetRows())
+		}
+	}
+	return nil
 }
 
 // varyingName returns the declared name of something that varies, or "" after a problem.

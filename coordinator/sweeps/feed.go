@@ -31,6 +31,9 @@ const (
 type feeder struct {
 	*Service
 	troubles map[string]trouble // by the ids of sweeps
+	// idle has, for sweeps whose rows all wait for inputs, the sum of their versions and those of their sources. Until
+	// it changes, their sheets need not be in memory.
+	idle map[string]uint64
 }
 
 // trouble is a series of errors of one sweep.
@@ -38,7 +41,7 @@ type trouble struct{ since, retryAt time.Time }
 
 // Run gives rows their jobs and finishes changes of sweeps, until ctx ends. Only the leader runs it.
 func (s *Service) Run(ctx context.Context) {
-	f := &feeder{Service: s}
+	f := &feeder{Service: s, idle: map[string]uint64{}}
 	s.cfg.Hub.Repeat(ctx, feedPause, time.Now, f.round)
 }
 
@@ -63,7 +66,9 @@ func (f *feeder) round(ctx context.Context) (nextUs int64) {
 			troubles[r.Id], nextUs = t, time.Now().Add(retryPause).UnixMicro()
 		}
 	}
-	f.troubles = troubles
+	if f.troubles = troubles; len(f.idle) > len(open) {
+		clear(f.idle)
+	}
 	return nextUs
 }
 
@@ -119,7 +124,29 @@ func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
 	if room = min(room, maxQueued-int64(r.Counts.GetQueued()), rowsAtOnce); room <= 0 {
 		return nil
 	}
-	return f.startRows(ctx, r.Id, int(room))
+	versions := f.versionsOf(r)
+	if f.idle[r.Id] == versions {
+		return nil
+	}
+	started, err := f.startRows(ctx, r.Id, int(room))
+	if err == nil && started == 0 {
+		f.idle[r.Id] = versions
+	}
+	return err
+}
+
+// versionsOf returns a number that changes with each change of a sweep or of its sources.
+func (s *Service) versionsOf(r *state.Sweep) uint64 {
+	const deleted = 1 << 48 // more than any version
+	sum := r.Version
+	_ = s.cfg.State.View(func(v *state.View) error { // after an error, the next sum differs
+		for _, id := range r.Sources {
+			source, _ := v.Sweep(id)
+			sum += cmp.Or(source.GetVersion(), deleted)
+		}
+		return nil
+	})
+	return sum
 }
 
 // roomOf returns an owner's limit of jobs, 0 for none, and how many more jobs its sweeps may have. They leave a tenth

@@ -242,7 +242,7 @@ func (m *merger) differIn(name string, r *planRow, had, now []item) {
 	}
 	before, after := describe(had), describe(now)
 	if before == after {
-		m.differ("%s has another source", place)
+		m.differ("%s has another source, or its sweep has more rows", place)
 		return
 	}
 	m.differ("%s was %s and is %s now", place, before, after)

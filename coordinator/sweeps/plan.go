@@ -64,6 +64,9 @@ type item struct {
 	Sweep  string `json:"sweep,omitempty"` // its id
 	Row    uint32 `json:"row,omitempty"`
 	Result string `json:"result,omitempty"`
+
+	// Gathers has the id of the sweep that Text gathers, and its number of rows. So a sweep that has grown is another value.
+	Gathers string `json:"gathers,omitempty"`
 }
 
 // same reports whether two items give a job the same value. Files are compared by their content.

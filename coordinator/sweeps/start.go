@@ -35,35 +35,35 @@ type starter struct {
 }
 
 // startRows gives jobs to the first rows that have none and whose inputs are there, at most limit.
-func (s *Service) startRows(ctx context.Context, id string, limit int) (err error) {
+func (s *Service) startRows(ctx context.Context, id string, limit int) (started int, err error) {
 	st := &starter{Service: s}
 	if st.sheet, err = s.sheet(id); err != nil {
-		return err
+		return 0, err
 	}
 	if st.sources, err = s.sourcesOf(st.sheet); err != nil {
-		return err
+		return 0, err
 	}
 	rows := st.readyRows(limit)
 	if len(rows) == 0 {
-		return nil
+		return 0, nil
 	}
 	st.owner = s.cfg.Guard.ActingFor(st.sheet.Record.Owner)
 	if st.published, err = s.cfg.Definitions.Get(versionOf(st.sheet.Record)); err != nil {
-		return err
+		return 0, err
 	}
 	if st.secrets, err = s.readSecrets(st.sheet.plan); err != nil {
-		return err
+		return 0, err
 	}
 
 	var bodies []*command.CreateJob
 	for _, i := range rows {
 		body, err := st.job(ctx, i)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		bodies = append(bodies, body)
 	}
-	return st.propose(ctx, bodies)
+	return len(bodies), st.propose(ctx, bodies)
 }
 
 func (st *starter) readyRows(limit int) (rows []int) {
@@ -152,6 +152,7 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 
 		from.Job = source.stored(int(it.Row)).Job
 		request.Parameters[input] = []string{definition.ResultScheme + from.Job + "/" + it.Result}
+		request.RowByRow = append(request.RowByRow, input)
 		if ended := source.Row(int(it.Row)); ended.Phase != uws.Completed && failure == "" {
 			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete",
 				input, it.Text, source.Record.Name)

@@ -132,6 +132,9 @@ type SweepCounts struct {
 // Ended returns the number of rows that do not go on by themselves.
 func (c SweepCounts) Ended() int { return c.Held + c.Completed + c.Failed + c.Aborted }
 
+// InputFailed is the ID of the SweepFailure of rows whose input was to come from a job that failed.
+const InputFailed = "input"
+
 // SweepFailure is a group of rows that failed for the same reason.
 type SweepFailure struct {
 	ID     string      `json:"id"`     // the condition failure=ID selects these rows

@@ -35,6 +35,7 @@ func (c *Client) postRepeatably(ctx context.Context, path, key string, body, int
 	if err != nil {
 		return err
 	}
+	r.stallAfter = 10 * time.Minute // a busy server needs minutes to check 100,000 rows, and is silent meanwhile
 	if r.repeatable = true; key != "" {
 		r.header.Set(KeyHeader, key)
 	}

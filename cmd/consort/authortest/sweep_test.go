@@ -334,3 +334,39 @@ func TestSweepReuses(t *testing.T) {
 		t.Errorf("the row reuses %q, want %s", got, job)
 	}
 }
+
+// TestFixedInputIsReplaced: all rows follow the job that made their fixed input, also if they never had to wait for it,
+// and also while their sweep is aborted.
+func TestFixedInputIsReplaced(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.alice.ok("sweep submit trial --name flat --each number=1")
+	old := w.runRows(1)[0].Job
+	w.alice.ok("sweep submit trial --name nights --each number=1,2 -f extra=consort:" + old + "/answer")
+	w.runRows(1)
+	w.alice.want(0, "1 completed, 1 aborted", "sweep abort nights")
+
+	w.alice.ok("sweep submit trial --name flat --each number=1 -p text=new --replace")
+	current := w.runRows(1)[0].Job
+	coordtest.WaitFor(t, "the old result leaves its row", func() bool {
+		return len(w.alice.rows("nights", "--where", "phase=ABORTED")) == 2
+	})
+	w.alice.ok("sweep retry nights")
+	for _, l := range w.runRows(2) {
+		if from := w.alice.job(l.Job).Inputs[0].FromJob; from != current {
+			t.Errorf("row %s has its input from %s, want the new job %s", l.Label, from, current)
+		}
+	}
+}
+
+func TestGatheredSweepGrows(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const gather = "sweep submit trial --name sums --each number=1 -f data=sweep:nights/answer"
+	w.alice.ok("sweep submit trial --name nights --each number=1")
+	w.alice.ok(gather)
+	w.alice.want(0, "nothing is missing", gather)
+	w.alice.ok("sweep submit trial --name nights --each number=1,2")
+	w.alice.want(1, "its sweep has more rows", gather)
+	w.alice.want(0, "1 that differed", gather+" --replace")
+}

@@ -84,7 +84,11 @@ func sweepError(s *userapi.Sweep, name string) error {
 	if len(s.Failures) > 0 {
 		lines = append(lines, "See more with: consort sweep get "+name)
 	}
-	lines = append(lines, "Give these rows new jobs with: consort sweep retry "+name)
+	if len(s.Failures) == 1 && s.Failures[0].ID == userapi.InputFailed {
+		lines = append(lines, "Retry the earlier step that failed. These rows then get new jobs by themselves.")
+	} else {
+		lines = append(lines, "Give these rows new jobs with: consort sweep retry "+name)
+	}
 	text := fmt.Sprintf("sweep %s has ended: %s", s.Name, countsText(c))
 	return &advice{&statusError{status: status, message: text}, strings.Join(lines, "\n")}
 }
