@@ -107,7 +107,8 @@ func (s *Sharing) change(c *command.ShareJob) *command.Result {
 // the name of a deleted one could read them.
 func (t *tx) unshareWith(r Reader) bool {
 	const jobsAtOnce = 50
-	keys := append(t.storedKeys(prefixShared(r), jobsAtOnce), t.storedKeys(partOfList(prefixShared(r), true), jobsAtOnce)...)
+	keys := t.storedKeys(prefixShared(r), jobsAtOnce)
+	keys = append(keys, t.storedKeys(partOfList(prefixShared(r), true), jobsAtOnce)...)
 	keys = keys[:min(len(keys), jobsAtOnce)]
 	for _, k := range keys {
 		result := t.shareJob(&command.ShareJob{Id: string(k[len(k)-ids.JobLen:]), RemoveGroups: []string{r.Name}})

@@ -11,8 +11,8 @@ import (
 	"consort/shared/uws"
 )
 
-// withSweeps returns a query in which a sweep is one line in place of the jobs of its rows. A search finds both. Filters
-// for what only jobs have find only jobs.
+// withSweeps returns a query in which a sweep is one line in place of the jobs of its rows. A search finds both.
+// Filters for what only jobs have find only jobs.
 func withSweeps(q jobs.Query) jobs.Query {
 	q.Sweeps = q.Site == "" && q.Label == "" && q.Input == "" && q.Version == "" && len(q.Parameters) == 0
 	q.WithoutRows = q.Sweeps && q.Search == ""
@@ -26,7 +26,7 @@ func (l *jobList) addSweeps(others []row, sweeps []*state.Sweep) (rows []row) {
 			Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
 			URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
 			Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
-			Input: s.Varies, Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
+			Input: "varies " + s.Varies, Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
 		}
 		if l.allOwners() || s.Owner != l.user.Owner() {
 			r.Owner = s.Owner

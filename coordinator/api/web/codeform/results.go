@@ -125,8 +125,9 @@ func resultLabel(out *command.Output) string {
 	return fileLabel(path.Base(out.FileName), out.Size)
 }
 
-// canUse reports whether an input can use a result: its content type, without parameters such as charset, and its number
-// of files. From format 2, every input takes a collection. The type of a folder is not known, so it always fits.
+// canUse reports whether an input can use a result: its content type, without parameters such as charset, and its
+// number of files. From format 2, every input takes a collection. The type of a folder is not known, so it always
+// fits.
 func canUse(format int, in *definition.Input, out *command.Output) bool {
 	kind := func(t string) string {
 		t, _, _ = strings.Cut(t, ";")

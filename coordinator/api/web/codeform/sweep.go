@@ -86,7 +86,21 @@ func (f *codeForm) newSubmit(a *answers) *submit {
 			}
 		}
 	}
+	f.orderAsBefore(s)
 	return s
+}
+
+// orderAsBefore gives what varies the order that it has in the sweep with this name. The names of rows follow it.
+func (f *codeForm) orderAsBefore(s *submit) {
+	earlier, err := f.Sweeps.Open(f.ctx, f.user, s.Name)
+	if err != nil {
+		return // mostly, there is none
+	}
+	columns := earlier.Columns()
+	place := func(each userapi.Each) int {
+		return slices.IndexFunc(columns, func(c sweeps.Column) bool { return c.Name == each.Name })
+	}
+	slices.SortStableFunc(s.Each, func(a, b userapi.Each) int { return place(a) - place(b) })
 }
 
 // addInput adds the files of an input: for all rows, one for each row, or for the rows of the table that name them.

@@ -54,7 +54,8 @@ func TestVary(t *testing.T) {
 
 	again := b.Open(200, form+"?from="+s.ID)
 	coordtest.CheckHas(t, again, "Keep 2 files", `value="0.2 0.4 0.8 1.6 3.2"`, "Rows that stay: 20.")
-	coordtest.CheckHas(t, b.sendForm(form, nil, append(fields, "ratio.count", "9", "form.do", "count")...).Text(), "Run 16 jobs")
+	finer := b.sendForm(form, nil, append(fields, "ratio.count", "9", "form.do", "count")...)
+	coordtest.CheckHas(t, finer.Text(), "Run 16 jobs")
 	fields[3] = "4"
 	coordtest.CheckHas(t, b.sendForm(form, nil, fields...).Text(), `name="form.replace"`)
 
@@ -85,7 +86,8 @@ func TestWrongValuesOfASweep(t *testing.T) {
 
 func TestTableOfRows(t *testing.T) {
 	b := newBrowser(t, coordtest.New(t, withEverything)).Login(coordtest.Alice)
-	table := upload{"form.upload", "rows.csv", "row;image;count\nquiet;night-1.fits;1\npeak;night-2.fits;2\nlate;night-2.fits;2\n"}
+	table := upload{"form.upload", "rows.csv",
+		"row;image;count\nquiet;night-1.fits;1\npeak;night-2.fits;2\nlate;night-2.fits;2\n"}
 	fields := []string{"form.name", "states", "form.rows", "table", "tables.url", "https://example.org/t.vot"}
 	page := b.sendForm(form, append(nights, table, upload{"image", "spare.fits", "3"}), fields...).Text()
 	coordtest.CheckHas(t, page, "Run 3 jobs", "Use rows.csv", "From the table</p>", "No row names 1 file of image")
@@ -112,4 +114,16 @@ func TestSearchOfResults(t *testing.T) {
 			t.Errorf("a search for vega: got status %d, want 200 and only its result:\n%s", a.Status, a.Text())
 		}
 	}
+}
+
+func TestSweepOfAProgramAgain(t *testing.T) {
+	b := newBrowser(t, coordtest.New(t, withEverything))
+	change, err := b.API().SubmitSweep(t.Context(), userapi.SubmitSweep{
+		Name: "scan", Definition: "everything", Values: map[string][]string{"tables": {"https://example.org/t.vot"}},
+		Each: []userapi.Each{{Name: "band", Text: "g,r"}, {Name: "count", Text: "1..3"}}, // not the order of the form
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	coordtest.CheckHas(t, b.Login(coordtest.Operator).Open(200, form+"?from="+change.Sweep.ID), "Rows that stay: 6.")
 }

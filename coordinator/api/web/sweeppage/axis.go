@@ -120,7 +120,7 @@ func (a *axis) ticks() (all []tick) {
 
 // evenTicks returns round numbers between two numbers.
 func (a *axis) evenTicks(low, high float64) (all []tick) {
-	rough := (high - low) / wantedTicks
+	rough := 0.75 * (high - low) / wantedTicks // the next round step is greater
 	steps := []float64{1, 2, 5, 10, 20}
 	unit := math.Pow10(magnitude(rough))
 	step := unit * steps[max(0, slices.IndexFunc(steps, func(s float64) bool { return s*unit >= rough }))]
@@ -128,7 +128,7 @@ func (a *axis) evenTicks(low, high float64) (all []tick) {
 		step = max(step, 1)
 	}
 	size, last := magnitude(max(math.Abs(low), math.Abs(high))), magnitude(step*1.01)
-	for i := range wantedTicks + 1 {
+	for i := range 2 * wantedTicks {
 		x := (math.Ceil(low/step)+float64(i))*step + 0 // not -0
 		if x > high {
 			break

@@ -43,7 +43,9 @@ func (c *column) number(row int) (float64, bool) {
 // columns returns the columns of the sheet without those that only have the errors of another one, and then those of
 // the jobs.
 func (v *sweepView) columns() (all []*column) {
-	groups := map[sweeps.Kind]string{sweeps.Varied: groupVaried, sweeps.Changed: groupChanged, sweeps.Returned: groupReturned}
+	groups := map[sweeps.Kind]string{
+		sweeps.Varied: groupVaried, sweeps.Changed: groupChanged, sweeps.Returned: groupReturned,
+	}
 	numbers := map[string]*column{}
 	for _, given := range v.Columns() {
 		c := &column{Column: given, id: given.Name, group: groups[given.Kind]}

@@ -55,7 +55,8 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 		return err
 	}
 	list := request.Base(c) + request.EscapePath("rest", sheet.Record.Definition) + "/"
-	file, err := export.OfSweep(sheet, rows, func(job, result string) string { return list + job + "/results/" + result }).In(format)
+	resultURL := func(job, result string) string { return list + job + "/results/" + result }
+	file, err := export.OfSweep(sheet, rows, resultURL).In(format)
 	if err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func formatFor(numbers, errors []float64) (f numberFormat) {
 
 func (f numberFormat) text(x float64) string {
 	if f.isScientific {
-		return strconv.FormatFloat(x, 'e', smallestDigits, 64)
+		return strconv.FormatFloat(x, 'e', smallestDigits-1, 64)
 	}
 	return strconv.FormatFloat(x/math.Pow10(f.power), 'f', f.decimals, 64)
 }

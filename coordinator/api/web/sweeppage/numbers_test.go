@@ -20,10 +20,10 @@ func TestNumbersOfAColumn(t *testing.T) {
 		{[]float64{39.7312e-12, 0.9234e-12}, []float64{1.714e-12, 0.213e-12}, "39.73 0.92 1.71 0.21 10⁻¹² d"},
 		{[]float64{2459000.512345, 2459000.712345}, nil, "2459000.512 2459000.712 d"},
 		{[]float64{2459000.512345}, nil, "2459000.512345 d"},
-		{[]float64{1e-30, 0.02}, nil, "1.000e-30 2.000e-02 d"},
+		{[]float64{1e-30, 0.02}, nil, "1.00e-30 2.00e-02 d"},
 		{[]float64{-3.2e33, 1.25e34}, nil, "-3.2 12.5 10³³ d"},
 		{[]float64{0, 0}, nil, "0 0 d"},
-		{[]float64{-math.MaxFloat64, math.MaxFloat64}, nil, "-1.798e+308 1.798e+308 d"},
+		{[]float64{-math.MaxFloat64, math.MaxFloat64}, nil, "-1.80e+308 1.80e+308 d"},
 		{nil, []float64{0.25}, "0.25 d"},
 	} {
 		f := formatFor(c.numbers, c.errors)
@@ -45,15 +45,16 @@ func TestTicksOfAnAxis(t *testing.T) {
 	}{
 		{"0 10", false, "0 2 4 6 8 10"},
 		{"-0.3 0.1 NaN", false, "-0.3 -0.2 -0.1 0.0 0.1"},
-		{"59000.11 59000.14", false, "59000.11 59000.12 59000.13 59000.14"},
-		{"1e-12 4e-12", false, "1e-12 2e-12 3e-12 4e-12"},
+		{"59000.11 59000.15", false, "59000.11 59000.12 59000.13 59000.14 59000.15"},
+		{"1e-12 5e-12", false, "1e-12 2e-12 3e-12 4e-12 5e-12"},
 		{"0.1 0 -1 1000", true, "0.1 1 10 100 1000"},
 		{"2 50", true, "2 5 10 20 50"},
 		{"0 0", false, "-1.0 -0.5 0.0 0.5 1.0"},
 		{"Inf", true, "1 2 5 10"},
 	} {
 		cells := strings.Fields(c.cells)
-		numbers := &column{Column: sweeps.Column{Type: command.Value_NUMBER, Cell: func(row int) string { return cells[row] }}}
+		cell := func(row int) string { return cells[row] }
+		numbers := &column{Column: sweeps.Column{Type: command.Value_NUMBER, Cell: cell}}
 		var got []string
 		for _, tick := range newAxis(numbers, sample(len(cells)), c.isLog).ticks() {
 			got = append(got, tick.label)

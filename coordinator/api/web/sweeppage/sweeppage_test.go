@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -106,7 +107,7 @@ func TestPageOfASweep(t *testing.T) {
 	b := w.alice
 	w.complete("39.7312e-12")
 	w.complete("9.234e-12")
-	w.Site.TakeLease().Fail(definition.ClassDefinition, "the job needed more memory than the 64 MiB it had", siteapi.Facts{})
+	w.Site.TakeLease().Fail(definition.ClassDefinition, "the job needed more memory than it had", siteapi.Facts{})
 	w.Site.TakeLease().Fail(definition.ClassRunLimit, "the job reached its run limit of 1h", siteapi.Facts{})
 	w.Site.TakeLease().Fail(definition.ClassUser, "no <events>", siteapi.Facts{})
 
@@ -128,7 +129,8 @@ func TestPageOfASweep(t *testing.T) {
 	table := b.Open(200, find(t, filtered, `href="([^"]*)">CSV`))
 	link := b.Open(200, find(t, filtered, `data-link="([^"]*)"`))
 	sent := w.Get(strings.TrimPrefix(link, w.URL)).Text()
-	if strings.Count(table, "COMPLETED") != 2 || strings.Contains(table+sent, "no <events>") || !strings.Contains(sent, "<VOTABLE") {
+	if strings.Count(table, "COMPLETED") != 2 || strings.Contains(table+sent, "no <events>") ||
+		!strings.Contains(sent, "<VOTABLE") {
 		t.Errorf("want the two completed rows in the download and by the link for TOPCAT, got:\n%s\n%s", table, sent)
 	}
 	w.Want(404, w.Get(strings.TrimPrefix(link, w.URL)+"x"))
@@ -153,7 +155,8 @@ func TestPageOfASweep(t *testing.T) {
 func TestRowsKeepTheirPlacesInAnOpenPage(t *testing.T) {
 	w := newWorld(t, "1 2")
 	w.complete("5e-12")
-	answer, stop := w.alice.Follow(find(t, w.alice.Open(200, "/sweeps/scan?sort=flux"), `data-live="([^"]*)"`), "same-origin")
+	stream := find(t, w.alice.Open(200, "/sweeps/scan?sort=flux"), `data-live="([^"]*)"`)
+	answer, stop := w.alice.Follow(stream, "same-origin")
 	defer stop()
 	w.complete("3e-12")
 
@@ -182,7 +185,8 @@ func TestChangesAndRights(t *testing.T) {
 
 	coordtest.CheckHas(t, alice.Send(coordtest.Form(path+"/share", "user", "nobody")).Text(), "There is no user")
 	coordtest.CheckHas(t, alice.Open(200, alice.Submit(path+"/share", "user", "bob")), "The user bob")
-	if page := bob.Open(200, "/sweeps/alice:scan"); strings.Contains(page, "Abort…") || strings.Contains(page, "/sweeps/next") {
+	page := bob.Open(200, "/sweeps/alice:scan")
+	if strings.Contains(page, "Abort…") || strings.Contains(page, "/sweeps/next") {
 		t.Errorf("a reader sees a button or a sweep of the owner:\n%s", page)
 	}
 	shared := bob.Open(200, "/jobs?shared=1")
@@ -205,12 +209,14 @@ func TestChangesAndRights(t *testing.T) {
 }
 
 func TestLargeSweep(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t, "1")
 	b := w.alice
 	b.Submit("/codes/spectrum", "RUNID", "older job")
 	b.Submit("/codes/spectrum", "form.name", "large", "form.count", "1201", "energy.vary", "on", "energy.list", "1..1201")
 	page := b.Open(200, "/sweeps/large?page=13")
-	coordtest.CheckHas(t, page, "A sample of 1\u202f000 of the 1\u202f201 rows.", "Rows 1\u202f201–1\u202f201 of", ">Previous<")
+	coordtest.CheckHas(t, page, "A sample of 1\u202f000 of the 1\u202f201 rows.",
+		"Rows 1\u202f201–1\u202f201 of", ">Previous<")
 
 	// A page of the list reads at most 750 jobs, so the older job shows that those of the rows are not read.
 	coordtest.WaitFor(t, "the jobs of 800 rows", func() bool {

@@ -72,7 +72,8 @@ func (v *sweepView) selectRows() *selection {
 		Kept: v.keptOptions(slices.Concat(plotOptions, []string{"sort", "order", "columns"})...),
 	}
 	for _, phase := range []uws.Phase{uws.Completed, uws.Error, uws.Aborted, uws.Held, uws.Executing, uws.Queued} {
-		s.Phases = append(s.Phases, choice{string(phase), page.PhaseWord(string(phase)), v.options.Get("phase") == string(phase)})
+		name := string(phase)
+		s.Phases = append(s.Phases, choice{name, page.PhaseWord(name), v.options.Get("phase") == name})
 	}
 	for _, c := range v.columns() {
 		if c.isNumber() && c.group == groupReturned {
@@ -123,7 +124,8 @@ func (v *sweepView) addPage(s *selection) error {
 	}
 	for i, to := range []int{1, current - 1, current + 1, last} {
 		if to != current && to >= 1 && to <= last {
-			s.Pages = append(s.Pages, link{v.rowsURL("page", strconv.Itoa(to)), []string{"First", "Previous", "Next", "Last"}[i]})
+			title := []string{"First", "Previous", "Next", "Last"}[i]
+			s.Pages = append(s.Pages, link{v.rowsURL("page", strconv.Itoa(to)), title})
 		}
 	}
 	return nil
@@ -291,8 +293,8 @@ func cellsOf(c *column, rows []int) (cells []cell, unit string) {
 	return cells, format.unit(c.Unit)
 }
 
-// maxPicture has the content types of pictures, with the size in bytes up to which the table shows one. Browsers get the
-// whole file, except of FITS.
+// maxPicture has the content types of pictures, with the size in bytes up to which the table shows one. Browsers get
+// the whole file, except of FITS.
 var maxPicture = map[string]int64{
 	"image/png": 2 << 20, "image/jpeg": 2 << 20, "image/gif": 2 << 20, "image/webp": 2 << 20, "image/svg+xml": 2 << 20,
 	fitsImage: 64 << 20,
