@@ -75,6 +75,19 @@ var changes = map[route][]string{
 	{"POST", "/account/tokens"}:                   {"name=mine&scope=all&days=0"}, // refused: a new token of the caller is a change, too
 	{"POST", "/jobs/:id/run"}:                     {""},
 
+	{"POST", "/api/v1/sweeps"}: {
+		`{"name":"x","definition":"trial","each":[{"name":"data","text":"consort:JOB/answer"}]}`,
+		`{"name":"x","definition":"trial","each":[{"name":"data","text":"sweep:NAME:MARK-sweep/answer"}]}`,
+		`{"name":"x","definition":"MARK-code","each":[{"name":"text","text":"a"}]}`,
+	},
+	{"POST", "/api/v1/sweeps/:name/missing"}:      {`{"files":[]}`},
+	{"PUT", "/api/v1/sweeps/:name/files/:sha256"}: {"stolen"},
+	{"POST", "/api/v1/sweeps/:name/retry"}:        {"{}"},
+	{"POST", "/api/v1/sweeps/:name/abort"}:        {"{}"},
+	{"PUT", "/api/v1/sweeps/:name/destruction"}:   {"{}"},
+	{"PATCH", "/api/v1/sweeps/:name/sharing"}:     {`{"addUsers":["alice","bob"]}`},
+	{"DELETE", "/api/v1/sweeps/:name"}:            {""},
+
 	{"POST", "/sweeps/:name/retry"}:  {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
 	{"POST", "/sweeps/:name/delete"}: {""},
@@ -150,6 +163,7 @@ func (w *privacy) snapshot() string {
 		for _, id := range o.jobs {
 			read("/jobs/" + id)
 		}
+		read("/sweeps/" + o.values["sweep"][0])
 	}
 	for _, path := range []string{
 		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions",
@@ -204,7 +218,7 @@ func readUntil(t *testing.T, r io.Reader, text string) (read []byte) {
 }
 
 // changing are the parts of answers that differ between two requests.
-var changing = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z?|"requestId":"[^"]*"|data-(since|now)="\d+"|have=\w+|` +
+var changing = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z?|-\d{4}-\d{6}"|"requestId":"[^"]*"|data-(since|now)="\d+"|have=\w+|` +
 	`[\d.]+ s\b|value="[A-Z0-9]{26}"|key=[\w-]+|[\d.]+%|\d\d:\d\d|<line[^>]*>|(?s:<svg class="axis">.*?</svg>)`)
 
 // TestCountsOfOthers: what a user reads stays the same, whatever jobs others have.

@@ -58,8 +58,23 @@ func newPrivacy(t *testing.T) *privacy {
 		w.create(o, "RUN") // waits, because the site takes no more
 		w.create(o, "")
 		w.collect(o)
+		w.addSweep(o)
 	}
 	return w
+}
+
+// addSweep gives an owner a sweep that has ended.
+func (w *privacy) addSweep(o *owner) {
+	w.T.Helper()
+	a := w.Want(http.StatusCreated, w.sendJSON(o.token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
+		Name: o.text("sweep"), Definition: o.privateCode(), Each: []userapi.Each{{Name: "text", Text: o.text("cell")}},
+	}))
+	var made userapi.SweepChange
+	if err := json.Unmarshal(a.Body, &made); err != nil {
+		w.T.Fatal(err)
+	}
+	w.Want(http.StatusNoContent, w.sendJSON(o.token, http.MethodPost, "/api/v1/sweeps/"+made.Sweep.ID+"/abort", nil))
+	o.values["sweep"] = []string{made.Sweep.ID, made.Sweep.Owner + ":" + made.Sweep.Name}
 }
 
 // startPrivacy starts a privacy without jobs.
@@ -216,7 +231,7 @@ func (w *privacy) collect(o *owner) {
 		"node": {"none"}, "key": {"wrong"},
 		"result": {"answer", "files", "side"}, "stream": {"stdout", "stderr"}, "sha256": hashes[:3], "*": {o.text("member")},
 		"name": {o.privateCode(), o.name, "text", "password", "data", "paris"}, "platform": {"linux-amd64"}, "hash": {"0"},
-		"site": {"paris"},
+		"site": {"paris"}, "sweep": {"none"},
 		"kind": {"job", "entity", "data", "agent", "jdl"}, "table": {"activity", "entity", "used", "agent"},
 	}
 	w.findTokens(o)
@@ -257,6 +272,9 @@ func (w *privacy) paths(r route, o *owner) []string {
 	for segment := range strings.SplitSeq(strings.TrimPrefix(r.path, "/"), "/") {
 		choices := []string{segment}
 		if name, found := strings.CutPrefix(segment, ":"); found || segment == "*" {
+			if name == "name" && strings.Contains(r.path, "/sweeps/") {
+				name = "sweep"
+			}
 			if choices = o.values[name]; segment == "*" {
 				choices = o.values["*"]
 			}

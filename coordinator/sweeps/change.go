@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"consort/coordinator/auth"
@@ -55,6 +56,11 @@ func (s *Service) retry(
 
 	change := &userapi.SweepChange{Version: old.Record.DefinitionVersion, Kept: len(rows)}
 	rows = slices.DeleteFunc(rows, func(i int) bool { return !old.Row(i).HasFailed() })
+	if len(changes)+len(r.Settings) == 0 {
+		if rows, err = s.withoutFailedInputs(p, old, rows, change); err != nil {
+			return nil, err
+		}
+	}
 	if change.Again, change.Kept = len(rows), change.Kept-len(rows); len(rows) == 0 {
 		return change, s.describe(ctx, p, record.Id, change)
 	}
@@ -67,10 +73,38 @@ func (s *Service) retry(
 		row.Since = n.generation
 		row.Changes, row.Settings = withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
 	}
-	if change.Notes, err = s.checkRetry(ctx, n); err != nil {
+	doubts, err := s.checkRetry(ctx, n)
+	if err != nil {
 		return nil, err
 	}
+	change.Notes = append(change.Notes, doubts...)
 	return change, s.save(ctx, p, n, change)
+}
+
+// withoutFailedInputs leaves out rows whose new job would fail at once, because the row of its input is still failed.
+func (s *Service) withoutFailedInputs(
+	p auth.Principal, sheet *Sheet, rows []int, change *userapi.SweepChange,
+) ([]int, error) {
+	sources, _, err := s.Chain(p, sheet.Record)
+	if err != nil || len(sources) == 0 {
+		return rows, err
+	}
+	all := len(rows)
+	if rows = slices.DeleteFunc(rows, func(i int) bool { return sheet.Row(i).failureID == InputFailed }); len(rows) == all {
+		return rows, nil
+	}
+
+	var names []string
+	for _, source := range sources {
+		names = append(names, source.Name)
+	}
+	advice := fmt.Sprintf("%s failed only for lack of inputs; retry %s, and such rows get new jobs by themselves",
+		count(all-len(rows), "row"), strings.Join(names, " or "))
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("%w: %s", command.ErrInvalid, advice)
+	}
+	change.Notes = append(change.Notes, advice)
+	return rows, nil
 }
 
 // checkRetry checks the rows of a retry with the rights of their owner, and returns doubts.

@@ -33,6 +33,9 @@ const maxDoubts = 5
 
 // check checks some rows. place returns where the n-th of them is in the user's table, or "".
 func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) string) error {
+	if err := c.plan.checkSize(); err != nil {
+		return err
+	}
 	c.definition = c.published.Definition
 	for n, i := range rows {
 		if err := ctx.Err(); err != nil {

@@ -222,6 +222,10 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 		if i == names || typed == "" && isEmpty {
 			continue
 		}
+		if typed == "" {
+			e.add(fmt.Sprint("column ", i+1), "", "has no name; if it is the index of pandas or R, save the table without it")
+			continue
+		}
 		a.columns, kept = append(a.columns, e.varyingName(fmt.Sprint("column ", i+1), typed)), append(kept, i)
 	}
 	if len(e.problems) > 0 {
@@ -284,9 +288,18 @@ func (e *expansion) combine(p *plan) error {
 			return errTooManyRows(total)
 		}
 	}
+	bytes := 0
+	for _, a := range e.axes {
+		for _, c := range a.choices {
+			bytes += size(c.cells) * (total / len(a.choices))
+		}
+	}
 	if total*len(p.Columns) > maxCells {
 		return fmt.Errorf("%w: these are %d rows with %d values each; a sweep has at most %d such values",
 			command.ErrTooLarge, total, len(p.Columns), maxCells)
+	}
+	if bytes > maxValueBytes {
+		return errValuesTooLarge
 	}
 
 	p.Rows, e.places = make([]planRow, total), make([]string, total)

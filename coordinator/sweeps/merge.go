@@ -14,10 +14,11 @@ import (
 
 // merger makes the next plan of a sweep from the stored one and that of a request.
 type merger struct {
-	old        *Sheet // nil for a new sweep
-	asked      *plan
-	definition *definition.Definition // of asked
-	generation uint64                 // of next
+	old         *Sheet // nil for a new sweep
+	asked       *plan
+	definition  *definition.Definition // of asked
+	generation  uint64                 // of next
+	hasOwnNames bool                   // the user has named the rows
 
 	next    *plan
 	change  userapi.SweepChange
@@ -39,6 +40,7 @@ func (m *merger) merge(mayReplace bool) error {
 		if err := m.alignColumns(); err != nil {
 			return err
 		}
+		m.keepNames()
 		for i, r := range m.asked.Rows {
 			asked[r.Name] = i
 		}

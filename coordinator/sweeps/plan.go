@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	planFormat  = 1
-	maxPlanSize = 256 << 20 // bytes
+	planFormat    = 1
+	maxValueBytes = 64 << 20  // of the values of all rows
+	maxPlanSize   = 256 << 20 // bytes; JSON can need six for one
 )
 
 // plan is all that users have asked of a sweep. It is stored as JSON, so names and tags must stay. A plan never
@@ -56,6 +57,7 @@ type item struct {
 	Text string `json:"text,omitempty"` // in its standard spelling; the name of a file; the name of the other row
 	URL  string `json:"url,omitempty"`  // of an input. It can have a key, which Text has not
 
+	Path        string `json:"path,omitempty"` // on the user's machine
 	SHA256      string `json:"sha256,omitempty"`
 	Size        int64  `json:"size,omitempty"`
 	ContentType string `json:"type,omitempty"`
@@ -75,6 +77,35 @@ func (a item) same(b item) bool {
 		return a.SHA256 == b.SHA256 && a.IsFolder == b.IsFolder
 	}
 	return a == b
+}
+
+// size returns about how many bytes some items need in a plan.
+func size(items []item) (bytes int) {
+	for _, it := range items {
+		bytes += len(it.Text) + len(it.URL) + len(it.Path) + len(it.SHA256) + len(it.Sweep) + len(it.Result) + 16
+	}
+	return bytes
+}
+
+var errValuesTooLarge = fmt.Errorf("%w: the values of all rows have more than %d MiB; give what is the same in all "+
+	"rows as a fixed value", command.ErrTooLarge, maxValueBytes>>20)
+
+// checkSize refuses a plan before it is encoded, because rows that share a value in memory do not in JSON.
+func (p *plan) checkSize() error {
+	bytes := 0
+	for i := range p.Rows {
+		r := &p.Rows[i]
+		bytes += size(r.Cells)
+		for _, changes := range []map[string][]string{r.Changes, r.Settings} {
+			for _, texts := range changes {
+				bytes += size(textItems(texts))
+			}
+		}
+		if bytes > maxValueBytes {
+			return errValuesTooLarge
+		}
+	}
+	return nil
 }
 
 // secret is an encrypted file with the values of a parameter.
@@ -218,9 +249,6 @@ func (s *Service) storePlan(ctx context.Context, p *plan) (*command.File, error)
 	data, err := json.Marshal(p)
 	if err != nil {
 		return nil, fmt.Errorf("encode the plan of a sweep: %w", err)
-	}
-	if len(data) > maxPlanSize {
-		return nil, fmt.Errorf("%w: the values of all rows need more than %d MiB", command.ErrTooLarge, maxPlanSize>>20)
 	}
 	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(data), maxPlanSize)
 	if err != nil {

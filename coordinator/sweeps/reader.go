@@ -158,7 +158,7 @@ func (r *reader) input(place, text string) item {
 	if err != nil {
 		r.add(place, text, err.Error())
 	}
-	if r.read == nil {
+	if it.Path = key; r.read == nil {
 		r.read = map[string]item{}
 	}
 	r.read[key] = it

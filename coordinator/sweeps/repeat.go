@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -66,7 +67,7 @@ func (s *Sheet) ownTable(columns []int, files map[string]userapi.SweepFile) *use
 				key := it.SHA256 + "/" + it.Text
 				it.Text, files[key] = "@"+key, s.plan.fileView(it)
 			}
-			cells = append(cells, it.Text)
+			cells = append(cells, cmp.Or(it.URL, it.Text))
 		}
 		if line := fmt.Sprintf("%q", cells); !seen[line] || len(columns) == len(row.Cells) {
 			seen[line], table.Rows = true, append(table.Rows, userapi.TableLine{Cells: cells})

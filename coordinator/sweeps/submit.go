@@ -96,6 +96,7 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 	}
 
 	m := &merger{old: old, asked: asked, definition: published.Definition, generation: 1}
+	m.hasOwnNames = slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed })
 	if old != nil {
 		m.generation = old.Record.Generation + 1
 	}

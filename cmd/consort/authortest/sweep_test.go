@@ -201,6 +201,9 @@ func TestTableOfRows(t *testing.T) {
 	submit(1, "line 2, column resource_cores", "row,resource_cores\na,65\n")
 	submit(1, "a secret cannot vary", "password\nx\n")
 	submit(1, "number: is given twice", "number\n1\n", "-p", "number=2")
+	submit(1, "the index of pandas", ",number\n0,1\n")
+	w.alice.want(1, "more than 64 MiB", "sweep submit fold --name x --each period=1..100000 --each",
+		"series=https://example.org/"+strings.Repeat("x", 1000))
 	submit(1, "has 0 rows", "number\n")
 	w.alice.want(1, "ranges are for numbers", "sweep submit trial --name targets --each text=1..3")
 	w.alice.want(1, "at most 100000", "sweep submit fold --name targets --each period=1..1000 --each epoch=1..101")
@@ -239,6 +242,7 @@ func TestRowByRow(t *testing.T) {
 	w.alice.want(3, "was to come from row 2 of two, which did not complete", "sweep wait three")
 	failed := w.alice.wantRows("three", "1:COMPLETED 2:ERROR")
 
+	w.alice.want(1, "retry one, and such rows get new jobs", "sweep retry two")
 	w.alice.ok("sweep retry one")
 	w.alice.wantRows("three", "1:COMPLETED 2:QUEUED")
 	w.runRows(3)
@@ -369,4 +373,21 @@ func TestGatheredSweepGrows(t *testing.T) {
 	w.alice.ok("sweep submit trial --name nights --each number=1,2")
 	w.alice.want(1, "its sweep has more rows", gather)
 	w.alice.want(0, "1 that differed", gather+" --replace")
+}
+
+func TestWiderPatternKeepsRows(t *testing.T) {
+	t.Parallel()
+	w, dir := newWorld(t), t.TempDir()
+	submit := func(status int, want, pattern string) {
+		t.Helper()
+		w.alice.want(status, want, "sweep submit trial --name nights --each", "data=@"+filepath.Join(dir, pattern))
+	}
+	write(t, filepath.Join(dir, "n1/img.fits"), "first")
+	write(t, filepath.Join(dir, "n2/img.fits"), "second")
+	submit(0, "1 row", "n1/img.fits")
+	submit(0, "(1 new); no change for 1", "n*/img.fits")
+	submit(0, "nothing is missing", "n2/img.fits")
+	w.alice.wantRows("nights", "img:QUEUED n2_img:QUEUED")
+	write(t, filepath.Join(dir, "n1/img.fits"), "changed")
+	submit(1, "differs in 1 row: data of row img", "n*/img.fits")
 }

@@ -193,7 +193,12 @@ submit the sweep again, or retry it.`,
 			if err := c.AbortSweep(ctx, args[0]); err != nil {
 				return err
 			}
-			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string { return countsText(s.Counts) })
+			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
+				if !s.HasEnded() {
+					return countsText(s.Counts) + "; the server goes on to abort the rest"
+				}
+				return countsText(s.Counts)
+			})
 		})
 }
 

@@ -151,6 +151,9 @@ func (a *App) getSweepResults(
 	for _, row := range rows {
 		dir, job := filepath.Join(f.dir, folders.add("", row.Name)), &userapi.Job{ID: row.Job, Results: row.Results}
 		wanted, why := rowResults(row, job, results)
+		if _, err := os.Stat(dir); err == nil && len(wanted) == 0 && !row.Expired {
+			a.notify("Warning: %s is not from the row's current job, which is %s.", dir, row.Phase)
+		}
 		if why != "" {
 			lacking = append(lacking, row.Name+" ("+why+")")
 		}
@@ -159,7 +162,7 @@ func (a *App) getSweepResults(
 		}
 		fetched, err := a.fetchResults(ctx, c, job, wanted, dir, f.replace)
 		if err != nil {
-			return err
+			return fmt.Errorf("row %s: %w", row.Name, err)
 		}
 		files = append(files, fetched...)
 	}
