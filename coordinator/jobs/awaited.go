@@ -90,7 +90,7 @@ func (s *Service) awaitSweep(
 	var sweep *state.Sweep
 	var now condition
 	err := s.view(ctx, func(v *state.View) (err error) {
-		if sweep, err = findSweep(v, p, parts.Sweep); err != nil {
+		if sweep, err = FindSweep(v, p, parts.Sweep); err != nil {
 			return err
 		}
 		in.Gathering = &command.Gathering{
@@ -122,8 +122,8 @@ func (s *Service) awaitSweep(
 	return []*command.Input{in}, checkRowCount(d, declared, sweep, parts.Partial)
 }
 
-// findSweep finds a sweep by its id, by OWNER:NAME, or by a name of p.
-func findSweep(v *state.View, p auth.Principal, name string) (*state.Sweep, error) {
+// FindSweep finds a sweep by its id, by OWNER:NAME, or by a name of p.
+func FindSweep(v *state.View, p auth.Principal, name string) (*state.Sweep, error) {
 	if ids.ValidSweep(name) {
 		return v.Sweep(name)
 	}

@@ -25,6 +25,9 @@ import (
 // ErrDiffers is returned if a submit does not agree with the sweep that has its name.
 var ErrDiffers = errors.New("conflict")
 
+// Clients and the state each have the limit of rows. This does not compile unless the two are equal.
+var _ = [1]struct{}{}[sweep.MaxRows-state.MaxRows]
+
 // previewRows is how many rows a dry run shows.
 const previewRows = 5
 

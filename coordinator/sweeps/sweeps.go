@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"consort/coordinator/auth"
@@ -25,7 +24,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
-	"consort/shared/ids"
 )
 
 // Config is the configuration of a Service.
@@ -72,13 +70,7 @@ func (s *Service) checkLevel() error {
 // find returns a sweep with which p may do something.
 func (s *Service) find(ctx context.Context, p auth.Principal, name string, a auth.Action) (r *state.Sweep, err error) {
 	err = s.view(ctx, func(v *state.View) error {
-		if ids.ValidSweep(name) {
-			r, err = v.Sweep(name)
-		} else if colon := strings.LastIndexByte(name, ':'); colon >= 0 {
-			r, err = v.SweepNamed(name[:colon], name[colon+1:])
-		} else {
-			r, err = v.SweepNamed(p.Owner(), name)
-		}
+		r, err = jobs.FindSweep(v, p, name)
 		return err
 	})
 	if err != nil && !errors.Is(err, state.ErrNotFound) {

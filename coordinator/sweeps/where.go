@@ -51,7 +51,8 @@ func (s *Sheet) condition(text string) (func(row int) bool, error) {
 		return nil, err
 	}
 	if wanted == "" {
-		return func(row int) bool { return c.Cell(row) == "" == (operator != "!=") }, nil
+		wantsEmpty := operator != "!="
+		return func(row int) bool { return (c.Cell(row) == "") == wantsEmpty }, nil
 	}
 
 	compare, err := s.comparison(c, wanted)
