@@ -156,7 +156,6 @@ func TestDownloadFails(t *testing.T) {
 		"/broken":  status(http.StatusBadGateway),
 		"/busy":    status(http.StatusTooManyRequests),
 	})
-	d := &Downloader{Idle: 100 * time.Millisecond}
 	rules := Rules{URLs: []string{base + "/", "https://*/", "http://*/here/"}, MaxBytes: 5}
 	for address, kind := range map[string]error{
 		base + "/large":            ErrTooLarge,
@@ -186,6 +185,10 @@ func TestDownloadFails(t *testing.T) {
 		base + "/busy":             nil,
 		"http://127.0.0.1:1/here/": ErrNotAllowed,
 	} {
+		d := &Downloader{Idle: 10 * time.Second} // a busy machine must not look like a silent server
+		if kind == errIdle {
+			d.Idle = 100 * time.Millisecond
+		}
 		var got bytes.Buffer
 		_, err := d.copy(t.Context(), address+"?token=key", rules, &got)
 		switch {
