@@ -202,8 +202,8 @@ func TestTableOfRows(t *testing.T) {
 	submit(1, "a secret cannot vary", "password\nx\n")
 	submit(1, "number: is given twice", "number\n1\n", "-p", "number=2")
 	submit(1, "the index of pandas", ",number\n0,1\n")
-	w.alice.want(1, "more than 64 MiB", "sweep submit fold --name x --each period=1..100000 --each",
-		"series=https://example.org/"+strings.Repeat("x", 1000))
+	w.alice.want(1, "more than 64 MiB", "sweep submit fold --name x --each period=1..1200 --each",
+		"series=https://example.org/"+strings.Repeat("x", 60_000))
 	submit(1, "has 0 rows", "number\n")
 	w.alice.want(1, "ranges are for numbers", "sweep submit trial --name targets --each text=1..3")
 	w.alice.want(1, "at most 100000", "sweep submit fold --name targets --each period=1..1000 --each epoch=1..101")
