@@ -310,7 +310,11 @@ func (e *expansion) combine(p *plan) error {
 		for _, a := range e.axes {
 			step /= len(a.choices)
 			c := a.choices[i/step%len(a.choices)]
-			p.Rows[i].Cells, labels = append(p.Rows[i].Cells, c.cells...), append(labels, c.label)
+			if labels = append(labels, c.label); len(e.axes) == 1 {
+				p.Rows[i].Cells = c.cells
+			} else {
+				p.Rows[i].Cells = append(p.Rows[i].Cells, c.cells...)
+			}
 			e.places[i] += c.place
 		}
 		name := rowName(labels)

@@ -34,7 +34,7 @@ const maxDifferences = 5
 // merge fails if rows differ from the stored ones, unless they may be replaced.
 func (m *merger) merge(mayReplace bool) error {
 	next := *m.asked
-	m.next, next.Rows = &next, nil
+	m.next, next.Rows = &next, make([]planRow, 0, len(m.asked.Rows))
 	asked := make(map[string]int, len(m.asked.Rows))
 	if m.old != nil {
 		if err := m.alignColumns(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"iter"
 	"maps"
 	"slices"
@@ -257,14 +258,17 @@ func (s *Service) storePlan(ctx context.Context, p *plan) (*command.File, error)
 	return &command.File{Sha256: stored.SHA256, Size: stored.Size}, nil
 }
 
-func (s *Service) readPlan(sha256 string) (*plan, error) {
-	f, err := s.cfg.Files.Open(sha256)
+func (s *Service) readPlan(file *command.File) (*plan, error) {
+	f, err := s.cfg.Files.Open(file.Sha256)
 	if err != nil {
 		return nil, fmt.Errorf("open the plan of a sweep: %w", err)
 	}
 	defer f.Close()
-	p := new(plan)
-	if err := json.NewDecoder(f).Decode(p); err != nil {
+	p, data := new(plan), make([]byte, file.Size) // a decoder would grow its buffer several times
+	if _, err = io.ReadFull(f, data); err == nil {
+		err = json.Unmarshal(data, p)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read the plan of a sweep: %w", err)
 	}
 	if p.Format != planFormat {

@@ -183,7 +183,7 @@ func (s *Service) refresh(v *state.View, e *cachedSheet, record *state.Sweep) (*
 
 func (s *Service) setPlan(sheet *Sheet, e *cachedSheet, record *state.Sweep) (err error) {
 	if sheet.plan = e.next; e.nextSHA256 != record.Plan.Sha256 {
-		if sheet.plan, err = s.readPlan(record.Plan.Sha256); err != nil {
+		if sheet.plan, err = s.readPlan(record.Plan); err != nil {
 			return err
 		}
 	}
