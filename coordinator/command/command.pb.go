@@ -2965,7 +2965,7 @@ func (x *Gathering) GetMissing() string {
 }
 
 // ResolveJob changes a job that waits for its inputs. With a failure, it ends. If some inputs are still AWAITED, it
-// goes on waiting. Otherwise it joins the queue.
+// keeps waiting. Otherwise it joins the queue.
 type ResolveJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`

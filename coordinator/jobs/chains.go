@@ -89,7 +89,7 @@ type followed struct {
 	err        error
 }
 
-// allFollowers in place of a job stands for all jobs that have sources.
+// allFollowers in place of a job means all jobs that have sources.
 const allFollowers = ""
 
 // RunChains starts, fails and renews jobs as their sources change, until ctx ends. Only the leader calls it.
@@ -237,7 +237,7 @@ func (r *chainRun) finish(f followed) {
 	case errors.Is(err, command.ErrOverLimit): // for its new job
 		r.later[f.job] = time.Now().Add(lookLater)
 	default:
-		r.s.cfg.Logger.Warn("a job that waits for other jobs cannot go on; trying again", "job", f.job, "error", err)
+		r.s.cfg.Logger.Warn("cannot update a job that waits for other jobs; trying again", "job", f.job, "error", err)
 		r.later[f.job] = time.Now().Add(lookLater)
 	}
 	for owner := range r.full { // the job may have left the room unused, or be deleted and have no owner

@@ -199,7 +199,7 @@ func missingText(g *command.Gathering, missing []string, rows int) string {
 func missingFailure(g *command.Gathering, missing []string, rows int) string {
 	text := missingText(g, missing, rows) + "; run them again with consort sweep retry " + g.Name
 	if len(missing) < rows {
-		text += ", or go on without them: " + definition.SweepResult{Sweep: g.Name, Result: g.Result,
+		text += ", or run without them: " + definition.SweepResult{Sweep: g.Name, Result: g.Result,
 			Partial: true}.String()
 	}
 	return text

@@ -121,7 +121,7 @@ func (s *Service) renew(ctx context.Context, f *follower) error {
 }
 
 // renewRow lets the sweep of a job make the new one, because it keeps the secrets, and counts its jobs. In an
-// aborted sweep, the row counts as aborted until the sweep goes on.
+// aborted sweep, the row counts as aborted until the sweep resumes.
 func (s *Service) renewRow(ctx context.Context, f *follower) error {
 	var body *command.ResetRows
 	err := s.cfg.State.View(func(v *state.View) error {

@@ -21,7 +21,7 @@ import (
 var (
 	// errUnsure means that a job must be looked at again soon; see condition.
 	errUnsure = errors.New("its sources are being changed")
-	// errNoRoom means that a job can go on when its owner has fewer jobs.
+	// errNoRoom means that a job can start when its owner has fewer jobs.
 	errNoRoom = errors.New("its owner has too many jobs")
 )
 
@@ -94,7 +94,7 @@ func (s *Service) readFollower(v *state.View, id string, f *follower) (err error
 	return err
 }
 
-// resolve lets a job that waits fail, start, or go on waiting.
+// resolve lets a job that waits fail, start, or keep waiting.
 func (s *Service) resolve(ctx context.Context, f *follower) error {
 	switch o := f.outlook; {
 	case o.failure != "":

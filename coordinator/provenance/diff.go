@@ -136,7 +136,7 @@ func (s *Service) newDiffSide(v *state.View, stored *storedJob) (*diffSide, erro
 	}
 	for _, in := range inputs {
 		switch {
-		case in.isMember: // the SHA-256 of its folder stands for it
+		case in.isMember: // the SHA-256 of its folder covers it
 		case in.hidden:
 			side.hide(SectionInput, in.role, hiddenValue)
 		case in.info.SHA256 == "": // of a URL that no site has fetched

@@ -373,7 +373,7 @@ func (t *tx) passSweep(c *command.PassSweep) *command.Result {
 	return &command.Result{Done: done}
 }
 
-// passJobs changes the next jobs of a sweep. It returns where to go on, and whether all are done.
+// passJobs changes the next jobs of a sweep. It returns where to continue, and whether all are done.
 func (t *tx) passJobs(s *Sweep) (next string, done bool) {
 	const jobsAtOnce, afterAll = 200, "~"
 	prefix := prefixSweepJobs(s.Id)

@@ -19,7 +19,8 @@ func (s *Sweep) WithoutJob() uint32 {
 	return s.Rows - c.GetQueued() - c.GetRunning() - c.GetHeld() - c.GetCompleted() - c.GetFailed() - c.GetAborted()
 }
 
-// HasWork reports whether a sweep goes on by itself. If it does not, its counts and rows are up to date.
+// HasWork reports whether a sweep has rows that wait, run or may be outdated. If it has none,
+// its counts and rows are up to date.
 func (s *Sweep) HasWork() bool {
 	return s.IsVisible() && (s.Unsettled || s.WithoutJob()+s.Counts.GetQueued()+s.Counts.GetRunning() > 0)
 }

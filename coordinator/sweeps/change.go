@@ -90,7 +90,8 @@ func (s *Service) withoutFailedInputs(
 		return rows, err
 	}
 	all := len(rows)
-	if rows = slices.DeleteFunc(rows, func(i int) bool { return sheet.Row(i).failureID == InputFailed }); len(rows) == all {
+	rows = slices.DeleteFunc(rows, func(i int) bool { return sheet.Row(i).failureID == userapi.InputFailed })
+	if len(rows) == all {
 		return rows, nil
 	}
 
@@ -191,7 +192,7 @@ func (s *Service) Share(ctx context.Context, p auth.Principal, name string, c jo
 	}})
 }
 
-// passTime is how long a request goes on to change the jobs of a sweep. The leader does the rest.
+// passTime is for how long a request changes the jobs of a sweep. The leader does the rest.
 const passTime = 10 * time.Second
 
 func (s *Service) change(
@@ -212,7 +213,7 @@ func (s *Service) change(
 		err = s.settle(ctx, record.Id)
 	}
 	if err != nil {
-		s.cfg.Logger.Info("the leader goes on to change the jobs of a sweep", "sweep", record.Id, "error", err)
+		s.cfg.Logger.Info("the leader will change the remaining jobs of a sweep", "sweep", record.Id, "error", err)
 	}
 	return nil
 }

@@ -11,9 +11,6 @@ import (
 	"consort/shared/uws"
 )
 
-// InputFailed is the id of the failure of rows whose input was to come from a job that failed.
-const InputFailed = userapi.InputFailed
-
 // maxFailures is how many groups of failed rows a view has.
 const maxFailures = 50
 

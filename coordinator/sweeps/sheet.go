@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/definition"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -238,7 +239,7 @@ func (r *Row) readJob(v *state.View) error {
 		r.Class = string(definition.ClassRunLimit)
 	}
 	if j.FailedBy != "" {
-		r.failureID = InputFailed
+		r.failureID = userapi.InputFailed
 	}
 	if j.EndedUs == 0 {
 		return nil

@@ -16,7 +16,7 @@ var (
 	notFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[-+]?\b(?i:nan|infinity|inf)\b`)
 )
 
-// notFiniteMark begins the strings that stand for such numbers.
+// notFiniteMark begins the strings that represent such numbers.
 const notFiniteMark = `"\u0000`
 
 func parseJSON(text string) (*Set, error) {

@@ -129,7 +129,7 @@ type SweepCounts struct {
 	Aborted   int `json:"aborted"`
 }
 
-// Ended returns the number of rows that do not go on by themselves.
+// Ended returns the number of rows that have ended or are HELD.
 func (c SweepCounts) Ended() int { return c.Held + c.Completed + c.Failed + c.Aborted }
 
 // InputFailed is the ID of the SweepFailure of rows whose input was to come from a job that failed.

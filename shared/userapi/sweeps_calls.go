@@ -85,7 +85,7 @@ func (c *Client) Sweep(ctx context.Context, name string) (*Sweep, error) {
 	return s, c.getJSON(ctx, sweepPath(name), nil, s)
 }
 
-// HasEnded reports whether no row of a sweep goes on by itself.
+// HasEnded reports whether all rows of a sweep have ended or are HELD.
 func (s *Sweep) HasEnded() bool { return !s.Ended.IsZero() }
 
 // WaitSweep waits until a sweep has ended. It calls update with each new state, or with the error while the server does

@@ -90,7 +90,7 @@ func (f *submitFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=URL and so on; repeatable")
-	flags.BoolVar(&f.partial, "partial", false, "with -f NAME=sweep:SWEEP/RESULT: go on without the rows that failed")
+	flags.BoolVar(&f.partial, "partial", false, "with -f NAME=sweep:SWEEP/RESULT: run without the rows that failed")
 	flags.StringVar(&f.like, "like", "", "repeat this `job`, except for what is given")
 	flags.StringArrayVar(&f.unset, "unset", nil, "with --like: do not repeat the parameter or input `name`; repeatable")
 	flags.StringVar(&f.key, "key", "", "idempotency `key`: a second submission with the same key creates no second job")

@@ -187,7 +187,7 @@ func timeLeftText(s *userapi.Sweep) string {
 
 func (a *App) sweepAbortCommand() *cobra.Command {
 	return a.sweepAction("abort NAME", "Stop a sweep",
-		`Abort all jobs of a sweep that have not ended. Rows without a job get none. Completed rows stay. To go on later,
+		`Abort all jobs of a sweep that have not ended. Rows without a job get none. Completed rows stay. To resume it,
 submit the sweep again, or retry it.`,
 		"  consort sweep abort scan", 1, func(ctx context.Context, c *userapi.Client, args []string) error {
 			if err := c.AbortSweep(ctx, args[0]); err != nil {
@@ -195,7 +195,7 @@ submit the sweep again, or retry it.`,
 			}
 			return a.reportSweep(ctx, c, args[0], func(s *userapi.Sweep) string {
 				if !s.HasEnded() {
-					return countsText(s.Counts) + "; the server goes on to abort the rest"
+					return countsText(s.Counts) + "; the server is still aborting the rest"
 				}
 				return countsText(s.Counts)
 			})

@@ -143,7 +143,7 @@ func (s *submit) nameFiles(in *definition.Input, column int, files []string) {
 	byName, used := map[string]string{}, map[string]bool{}
 	for _, file := range files {
 		if byName[path.Base(file)] != "" {
-			why := fmt.Sprintf("has two files with the name %s, so the table cannot tell them apart", path.Base(file))
+			why := fmt.Sprintf("has two files with the name %s, so that name in the table is ambiguous", path.Base(file))
 			s.problems = append(s.problems, definition.Problem{Name: in.Name, Why: why})
 		}
 		byName[path.Base(file)] = file

@@ -9,7 +9,6 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
-	"consort/coordinator/sweeps"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/setting"
@@ -91,7 +90,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 		f.Row, f.JobURL = group.Row, v.path("jobs", group.Job)
 	}
 	switch class := definition.Class(group.Class); {
-	case group.ID == sweeps.InputFailed:
+	case group.ID == userapi.InputFailed:
 		f.Title, f.Reason, f.RetryURL = rows+" got no input", "", ""
 		f.Advice = "The jobs that were to make it failed. Retry those, and these rows follow by themselves."
 	case class == definition.ClassRunLimit:
