@@ -2,6 +2,8 @@ package testenv
 
 import (
 	"os"
+	"os/exec"
+	"syscall"
 	"testing"
 )
 
@@ -16,5 +18,25 @@ func TestDownWhileBusy(t *testing.T) {
 	h.Run("down")
 	if _, err := os.Stat(h.dir); !os.IsNotExist(err) {
 		t.Errorf("the folder still exists: %v", err)
+	}
+}
+
+// TestPowerCutDuringSandbox: tests of other packages start sandboxes, each with its own copy of all mounts.
+func TestPowerCutDuringSandbox(t *testing.T) {
+	h := NewHosts(t, 1)
+	disk := h.Disk(1, 16)
+	sandbox := exec.CommandContext(t.Context(), "cat")
+	sandbox.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // makes the copies private
+	if _, err := sandbox.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
+	if err := sandbox.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = sandbox.Wait() })
+
+	h.Run("disk", "1", "cut")
+	if err := os.WriteFile(disk+"/after", nil, 0o600); err != nil {
+		t.Errorf("want a working disk after the power cut: %v", err)
 	}
 }
