@@ -32,7 +32,7 @@ func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	if j.RunLimitSeconds > 0 {
 		seconds = min(seconds, j.RunLimitSeconds)
 	}
-	added := seconds*coresOf(t.spec(j.Id).Resources) - a.CoreSeconds
+	added := seconds*CoresOf(t.spec(j.Id).Resources) - a.CoreSeconds
 	if added <= 0 {
 		return
 	}
@@ -42,8 +42,8 @@ func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	t.saveUsage(j.Owner, u)
 }
 
-// coresOf returns the number of cores that a job reserves: at least one.
-func coresOf(r *command.Resources) int64 {
+// CoresOf returns the number of cores that a job reserves: at least one.
+func CoresOf(r *command.Resources) int64 {
 	const greatest = 1 << 20 // more is an error of a definition
 	return min(greatest, max(1, int64(r.GetTasks()), int64(r.GetNodes()))*max(1, int64(r.GetCores())))
 }
@@ -103,7 +103,7 @@ func (v *View) RunSeconds(j *Job) (last, ofCores float64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	cores := float64(coresOf(spec.Resources))
+	cores := float64(CoresOf(spec.Resources))
 	for epoch := uint64(1); epoch <= j.Epoch; epoch++ {
 		a, err := v.Attempt(j.Id, epoch)
 		if err != nil {

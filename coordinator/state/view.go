@@ -21,6 +21,7 @@ type View struct {
 	txn    *scan.Txn
 	meta   *Meta
 	usedBy *scan.Iterator // over all keys of tagUsedBy; nil until it is needed
+	walker *walker        // nil outside InOrder
 }
 
 // View calls fn with the current state, and returns its error. fn should return soon: until then Badger cannot remove
@@ -56,7 +57,11 @@ func (v *View) Cluster() (id, authority string) { return v.meta.ClusterId, v.met
 // readOne reads the record at k into m, or returns ErrNotFound.
 func readOne[M proto.Message](v *View, k key, m M) (M, error) {
 	var none M
-	found, err := readRecord(v.txn, k, m)
+	from := getter(v.txn)
+	if v.walker != nil {
+		from = v.walker
+	}
+	found, err := readRecord(from, k, m)
 	if err != nil {
 		return none, err
 	}
