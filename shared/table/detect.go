@@ -43,6 +43,12 @@ func Detect(head []byte) Format {
 	return Text
 }
 
+// isMarkup reports whether a text begins as XML, SVG or HTML. Not every "<" counts: a column can have the name <z>.
+func isMarkup(head string) bool {
+	root := strings.ToLower(RootElement(head))
+	return root == "svg" || root == "html" || strings.HasPrefix(head, "<?xml")
+}
+
 // IsText reports whether text has none of the control characters of binary files. Those with which logs set colours and
 // redraw lines are allowed.
 func IsText(text string) bool {

@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"consort/shared/usertext"
 )
 
 var (
-	// ErrFormat is returned for a file that is neither text, nor a VOTable, nor FITS.
+	// ErrFormat is returned for a file that is neither plain text, nor a VOTable, nor FITS.
 	ErrFormat = errors.New("the file is not a table; supported: CSV, TSV, ECSV, VOTable, FITS")
 
 	// ErrNoTable is returned for a VOTable or FITS file without a table.
@@ -109,6 +111,9 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 	case VOTable:
 		r.source = &votableFile{in: in}
 	case Text, ECSV:
+		if isMarkup(usertext.Decode(head)) {
+			return nil, ErrFormat
+		}
 		r.source = &textFile{lines: NewLines(in), options: o}
 	default:
 		return nil, ErrFormat

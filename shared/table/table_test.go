@@ -104,8 +104,12 @@ var samples = map[string]struct{ content, want string }{
 		"the first row has text above numbers; it may be a part of the header"},
 	"title and footer": {"Stars\na,b\n1,2\n3,4\nend\n", "a¦b • 3:1¦2 • 4:3¦4 • " +
 		"line 5, column 2: wrong number of cells: 1 instead of 2 • line 1 is skipped as a title"},
-	"tabs in cells": {"a,b\n1,x\ty\n2,3\t4\n5,6\t7\n", "a¦b • 2:1¦x\ty • 3:2¦3\t4 • 4:5¦6\t7"},
-	"binary":        {"\x00\x01", table.ErrFormat.Error()},
+	"tabs in cells":  {"a,b\n1,x\ty\n2,3\t4\n5,6\t7\n", "a¦b • 2:1¦x\ty • 3:2¦3\t4 • 4:5¦6\t7"},
+	"binary":         {"\x00\x01", table.ErrFormat.Error()},
+	"SVG":            {"<svg xmlns='http://www.w3.org/2000/svg'>\n<g/>\n</svg>\n", table.ErrFormat.Error()},
+	"HTML":           {"<!DOCTYPE html>\n<HTML><p>a,b\n1,2\n", table.ErrFormat.Error()},
+	"other XML":      {"<?xml version='1.0'?>\n<job/>\n", table.ErrFormat.Error()},
+	"name of a mean": {"<z>,n\n1,2\n", "<z>¦n • 2:1¦2"},
 
 	"ECSV":             {ecsv + "a,2\n1.50,x y\n", "a/km / s/pos¦2 • 12:1.50¦x y"},
 	"ECSV, other name": {ecsv + "a,3\n", "line 11, column 2: the names of the columns are not those of the ECSV header"},
