@@ -97,7 +97,7 @@ func (w *world) runAgain(token, id string) string {
 // TestNoSettingIsLost sends every setting and resource in each way in which a job can be made or repeated.
 func TestNoSettingIsLost(t *testing.T) {
 	w := newWorld(t)
-	w.alice.ok(publish, folder(t, source("mine", "1", flexible), ""))
+	w.alice.ok(publish, folder(t, source("mine", "1", `input = [{ name = "data", required = false }]`+"\n"+flexible), ""))
 	w.bob.ok("user set-webhook https://hooks.example/consort")
 
 	want, resources := everySetting(t), everyResource()
@@ -153,6 +153,14 @@ func TestNoSettingIsLost(t *testing.T) {
 	check("--like", w.bob.ok("job submit --like", first), true)
 	check("rerun", w.bob.ok("prov rerun", first), true)
 	check("Run again", w.runAgain(coordtest.Bob, first), true)
+
+	w.bob.ok("sweep submit trial --name rows --each number=1")
+	waits := w.bob.ok("job submit mine -f data=sweep:rows/answer", flags...)
+	w.runRows(1, "1")
+	w.WaitPhase(waits, "ERROR")
+	w.bob.ok("sweep retry rows")
+	coordtest.WaitFor(t, "the new job of "+waits, func() bool { return w.job(waits).ReplacedBy != "" })
+	check("new job after a retry of its source", w.job(waits).ReplacedBy, false)
 
 	trial := w.trialOf(w.bob, "job submit mine --dry-run", flags...)
 	parameters, got, err := trial.Split()
