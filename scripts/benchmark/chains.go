@@ -43,7 +43,7 @@ func (s *sweepBench) measureChains(ctx context.Context, compare bool) error {
 	alone := kinds[0].times.quantile(0.5)
 	for _, kind := range kinds[1:] {
 		step := (kind.times.quantile(0.5) - alone) / chainSteps
-		s.times = append(s.times, sweepFigure[time.Duration]{kind.name, step})
+		s.times.add(kind.name, step)
 		if compare {
 			addWithMost(&s.bench.table, kind.name+"; against RUN → COMPLETED", step, alone, 1.5, ms)
 		}

@@ -115,6 +115,7 @@ type server struct {
 	*process
 	dir     string // of its data
 	address string // host:port for HTTP
+	metrics string // host:port, if it serves them
 	token   string // of the user; empty: anonymous
 	client  *userapi.Client
 }
@@ -161,6 +162,9 @@ func (b *bench) serve(dir string, args ...string) (*server, error) {
 		if url, ok := strings.CutPrefix(word, "http=http://"); ok {
 			s.address = url
 		}
+		if address, ok := strings.CutPrefix(word, "metrics="); ok {
+			s.metrics = address
+		}
 	}
 	if args[0] == "coordinator" {
 		s.token = operator
@@ -172,6 +176,18 @@ func (b *bench) serve(dir string, args ...string) (*server, error) {
 }
 
 func (s *server) url() string { return "http://" + s.address }
+
+// allocated returns how many bytes the program has allocated since its start.
+func (s *server) allocated() (int64, error) {
+	_, text, err := fasthttp.Get(nil, "http://"+s.metrics+"/metrics")
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), "\ngo_memstats_alloc_bytes_total ")
+	number, _, _ := strings.Cut(rest, "\n")
+	total, err := strconv.ParseFloat(number, 64)
+	return int64(total), err
+}
 
 // get reads a path with the user's token.
 func (s *server) get(path string) (string, error) {

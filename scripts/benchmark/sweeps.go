@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	"consort/agent"
 	"consort/coordinator/auth"
+	"consort/shared/ids"
 	"consort/shared/userapi"
 )
 
@@ -52,34 +54,73 @@ type sweepBench struct {
 	codes string
 	rows  int
 
-	times  []sweepFigure[time.Duration] // that may grow with the rows
-	growth []sweepFigure[int64]         // of the memory
-	page   time.Duration
+	times sweepFigures[time.Duration] // that may grow with the rows
+	bytes sweepFigures[int64]         // of the memory
+	pages times
+	lists times // UWS lists of the jobs of the rows
 }
 
-type sweepFigure[T any] struct {
-	name  string
-	value T
+// sweepFigures are repeated measurements, by the names of their figures.
+type sweepFigures[T int64 | time.Duration] struct {
+	names  []string
+	values map[string][]T
 }
 
-func measureSweeps(ctx context.Context, b *bench) error {
+func (f *sweepFigures[T]) add(name string, value T) {
+	if f.values == nil {
+		f.values = map[string][]T{}
+	}
+	if f.values[name] == nil {
+		f.names = append(f.names, name)
+	}
+	f.values[name] = append(f.values[name], value)
+}
+
+func (f *sweepFigures[T]) median(name string) T {
+	return slices.Sorted(slices.Values(f.values[name]))[len(f.values[name])/2]
+}
+
+// The names of figures that are compared with work without a sweep.
+const (
+	firstTableFigure = "first table as CSV"
+	tableFigure      = "table as CSV"
+	submitFigure     = "submit of a sweep"
+)
+
+func measureSweeps(ctx context.Context, b *bench) (err error) {
 	rows := choose(b.quick, 1_000, 10_000)
 	few, many := &sweepBench{bench: b, rows: rows}, &sweepBench{bench: b, rows: 10 * rows}
-	if err := few.measure(ctx, true); err != nil {
-		return err
+	for _, s := range []*sweepBench{few, many} {
+		if err := s.start(); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, s.stop()) }()
+		if err := s.measureWithSite(ctx, s == few); err != nil {
+			return err
+		}
 	}
-	if err := many.measure(ctx, false); err != nil {
+
+	// The sizes take turns, so that a change in the speed of the machine affects both.
+	type measure func(*sweepBench, context.Context) error
+	for _, step := range []measure{(*sweepBench).measureTable, (*sweepBench).measureSubmit} {
+		for range choose(b.quick, 1, sweepRepeats) {
+			if err := errors.Join(step(few, ctx), step(many, ctx)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := few.compareWithSingleJobs(ctx); err != nil {
 		return err
 	}
 
 	sizes := fmt.Sprintf(", %s rows; against %s", count(many.rows), count(few.rows))
-	for i, f := range many.times {
-		addWithMost(&b.table, f.name+sizes, f.value, few.times[i].value, 12, ms)
+	for _, name := range many.times.names {
+		addWithMost(&b.table, name+sizes, many.times.median(name), few.times.median(name), 12, ms)
 	}
-	for i, f := range many.growth {
-		addWithMost(&b.table, f.name+", memory"+sizes, f.value, few.growth[i].value, 12, mib)
+	for _, name := range many.bytes.names {
+		addWithMost(&b.table, name+sizes, many.bytes.median(name), few.bytes.median(name), 12, mib)
 	}
-	addWithMost(&b.table, "page of a sweep"+sizes, many.page, few.page, 2, ms)
+	addWithMost(&b.table, "page of a sweep"+sizes, many.pages.quantile(0.5), few.pages.quantile(0.5), 2, ms)
 	return nil
 }
 
@@ -91,19 +132,6 @@ func addWithMost[T int64 | time.Duration](t *table, figure string, got, other T,
 		r.target, r.verdict = fmt.Sprintf("≤ %g", most), verdict(ratio <= most)
 	}
 	t.add(r)
-}
-
-// measure measures all figures. With compare, it also measures the same work without a sweep.
-func (s *sweepBench) measure(ctx context.Context, compare bool) error {
-	if err := s.start(); err != nil {
-		return err
-	}
-	for _, step := range []func(context.Context, bool) error{s.measureWithSite, s.measureTable, s.measureSubmit} {
-		if err := step(ctx, compare); err != nil {
-			return errors.Join(err, s.stop())
-		}
-	}
-	return s.stop()
 }
 
 func (s *sweepBench) start() error {
@@ -124,33 +152,38 @@ func (s *sweepBench) start() error {
 }
 
 func (s *sweepBench) startCoordinator(dir string) error {
-	started, err := s.bench.coordinator(dir, auth.HashToken(operator), "definitions = ['"+s.codes+"']")
+	started, err := s.bench.coordinator(dir, auth.HashToken(operator), "definitions = ['"+s.codes+"']",
+		"metrics = '127.0.0.1:0'")
 	if err == nil {
 		s.server = started
 	}
 	return err
 }
 
-// measureFirst measures the first request after a start: its time, and by how much the resident memory grows.
-func (s *sweepBench) measureFirst(ctx context.Context, name string, request func() error) (time.Duration, error) {
-	if err := s.stop(); err != nil {
-		return 0, err
-	}
-	if err := s.startCoordinator(s.dir); err != nil {
-		return 0, err
+// measureFirst measures the first request after a start: its time, the peak of the resident memory, and the bytes that
+// it allocates. The growth of the resident memory would not do: a small request fits into pages that are resident but
+// free.
+func (s *sweepBench) measureFirst(ctx context.Context, name string, request func() error) error {
+	if err := errors.Join(s.stop(), s.startCoordinator(s.dir)); err != nil {
+		return err
 	}
 	process := fmt.Sprintf("/proc/%d/", s.cmd.Process.Pid)
 	const resetPeak = "5"
 	if err := errors.Join(s.waitUntilIdle(ctx), os.WriteFile(process+"clear_refs", []byte(resetPeak), 0o200)); err != nil {
-		return 0, err
+		return err
 	}
 
-	before := s.memory()
-	took, err := timed(request)
+	before, err := s.allocated()
+	if err != nil {
+		return err
+	}
+	took, requestErr := timed(request)
+	after, err := s.allocated()
 	peakKiB, _ := strconv.ParseInt(strings.TrimSuffix(field(process+"status", "VmHWM"), " kB"), 10, 64)
-	s.times = append(s.times, sweepFigure[time.Duration]{name, took})
-	s.growth = append(s.growth, sweepFigure[int64]{name, peakKiB<<10 - before})
-	return took, err
+	s.times.add(name, took)
+	s.bytes.add(name+", peak memory", peakKiB<<10)
+	s.bytes.add(name+", allocated", after-before)
+	return errors.Join(requestErr, err, s.waitUntilIdle(ctx)) // work that is left would fill the memory of the next start
 }
 
 func timed(work func() error) (time.Duration, error) {
@@ -189,30 +222,17 @@ func (s *sweepBench) complete(ctx context.Context, name string, rows int) error 
 	return s.waitSweep(ctx, name, 100*time.Millisecond)
 }
 
-func (s *sweepBench) measureTable(ctx context.Context, compare bool) error {
+func (s *sweepBench) measureTable(ctx context.Context) error {
 	readTable := func() error { return s.countIn(ctx, "/api/v1/sweeps/full/table?format=csv", ",COMPLETED,", s.rows) }
 	readList := func() error { return s.countIn(ctx, "/rest/point", "<uws:jobref ", s.rows+differentRows) }
 	readPage := func() error { return s.countIn(ctx, "/sweeps/full", "</html>", 1) }
-	first, err := s.measureFirst(ctx, "first table as CSV", readTable)
-	if err != nil {
-		return err
+	err := s.measureFirst(ctx, firstTableFigure, readTable)
+	for i := 0; i < sweepRepeats && err == nil; i++ {
+		took, tableErr := timed(readTable)
+		s.times.add(tableFigure, took)
+		err = errors.Join(tableErr, s.pages.add(readPage))
 	}
-
-	var tables, lists, pages times
-	for i := 0; i < 5*sweepRepeats && err == nil; i++ {
-		err = pages.add(readPage)
-		if i < sweepRepeats {
-			err = errors.Join(err, tables.add(readTable), lists.add(readList))
-		}
-	}
-	s.page = pages.quantile(0.5)
-	s.times = append(s.times, sweepFigure[time.Duration]{"table as CSV", tables.quantile(0.5)})
-	if compare && err == nil {
-		against := fmt.Sprintf(", %s rows; against the UWS list", count(s.rows))
-		addWithMost(&s.bench.table, "table as CSV"+against, tables.quantile(0.5), lists.quantile(0.5), 3, ms)
-		addWithMost(&s.bench.table, "first table as CSV"+against, first, lists.quantile(0.5), 0, ms)
-	}
-	return err
+	return errors.Join(err, s.lists.add(readList))
 }
 
 func (t *times) add(work func() error) error {
@@ -250,28 +270,31 @@ func (s *sweepBench) call(ctx context.Context, method, path string, body []byte)
 	return answer, err
 }
 
-func (s *sweepBench) measureSubmit(ctx context.Context, compare bool) error {
-	submit := func(name, varies, text string) func() error {
+func (s *sweepBench) measureSubmit(ctx context.Context) error {
+	submit := func(varies, text string) func() error {
 		each := []userapi.Each{{Name: varies, Text: text}}
 		return func() error {
-			return s.submitSweep(ctx, userapi.SubmitSweep{Name: name, Definition: "parked", Each: each})
+			return s.submitSweep(ctx, userapi.SubmitSweep{Name: "scan-" + ids.NewKey(), Definition: "parked", Each: each})
 		}
 	}
-	took, err := s.measureFirst(ctx, "submit of a sweep", submit("scan", "a", fmt.Sprint("1..", s.rows)))
-	if err != nil {
+	if err := s.measureFirst(ctx, submitFigure, submit("a", fmt.Sprint("1..", s.rows))); err != nil {
 		return err
 	}
-	_, err = s.measureFirst(ctx, "submit of a sweep row by row", submit("next", "earlier", "sweep:full/fit"))
-	if err != nil || !compare {
-		return err
-	}
+	return s.measureFirst(ctx, submitFigure+" row by row", submit("earlier", "sweep:full/fit"))
+}
+
+// compareWithSingleJobs adds the figures that compare a sweep with the same work without one.
+func (s *sweepBench) compareWithSingleJobs(ctx context.Context) error {
+	against := fmt.Sprintf(", %s rows; against the UWS list", count(s.rows))
+	addWithMost(&s.bench.table, tableFigure+against, s.times.median(tableFigure), s.lists.quantile(0.5), 3, ms)
+	addWithMost(&s.bench.table, firstTableFigure+against, s.times.median(firstTableFigure), s.lists.quantile(0.5), 0, ms)
 
 	if err := s.waitUntilIdle(ctx); err != nil {
 		return err
 	}
 	single, err := timed(s.createOneByOne)
-	if err == nil {
-		s.bench.table.addWithCeiling(fmt.Sprintf("submit of a sweep, %s rows; against 16 clients", count(s.rows)),
+	if took := s.times.median(submitFigure); err == nil {
+		s.bench.table.addWithCeiling(fmt.Sprintf("%s, %s rows; against 16 clients", submitFigure, count(s.rows)),
 			ms(took), ms(single), float64(single)/float64(took), 5)
 	}
 	return err
