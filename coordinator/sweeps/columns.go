@@ -2,10 +2,13 @@ package sweeps
 
 import (
 	"cmp"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
-	"consort/coordinator/command"
+	"consort/shared/returned"
+
 	"consort/shared/definition"
 	"consort/shared/setting"
 )
@@ -18,15 +21,17 @@ const (
 	Varied   Kind = iota // a parameter, input or resource that varies
 	Changed              // one that only retries have changed
 	Returned             // a value that the code has returned
+	State                // something about the job of a row
 )
 
 // Column is a column of a sheet.
 type Column struct {
 	Name                   string
 	Kind                   Kind
-	Type                   command.Value_Type
+	Type                   returned.Type
 	Unit, UCD, Description string
 	IsInput                bool
+	IsForConditions        bool // tables leave it out
 
 	// Cell returns the value of a row with all its digits, or "" if it has none. An input has the name of its file, or
 	// of the row that it comes from. Several values have blanks between them.
@@ -51,6 +56,37 @@ func (s *Sheet) Columns() []Column {
 		all = append(all, s.givenColumn(name, Changed))
 	}
 	return s.appendReturned(all)
+}
+
+// StateColumns returns the columns about the job of a row.
+func (s *Sheet) StateColumns() []Column {
+	text := func(name, ucd, description string, cell func(*Row) string) Column {
+		return Column{
+			Name: name, Kind: State, Type: returned.Text, UCD: ucd, Description: description,
+			Cell: func(row int) string { return cell(s.Row(row)) },
+		}
+	}
+	failure := text("failure", "", "", func(r *Row) string { return r.failureID })
+	site := text("site", "", "", func(r *Row) string { return r.Site })
+	failure.IsForConditions, site.IsForConditions = true, true
+	seconds := text("core_seconds", "time.duration", "Cores times run time, of all attempts", coreSeconds)
+	seconds.Type, seconds.Unit = returned.Number, "s"
+	return []Column{
+		text("phase", "meta.code.status", "Phase of the row", func(r *Row) string { return string(r.Phase) }),
+		text("reason", "meta.note", "Why the row has not completed, or lacks values",
+			func(r *Row) string { return r.Reason }),
+		failure,
+		text("job", "meta.id", "Job of the row", func(r *Row) string { return r.Job }),
+		site,
+		seconds,
+	}
+}
+
+func coreSeconds(r *Row) string {
+	if r.EndedUs == 0 {
+		return ""
+	}
+	return strconv.FormatFloat(math.Round(r.CoreSeconds*1e6)/1e6, 'f', -1, 64) // times are in microseconds
 }
 
 func (s *Sheet) givenColumn(name string, kind Kind) Column {
@@ -82,7 +118,7 @@ func (s *Sheet) runLimitColumn() Column {
 		RunLimit: new(int64(s.Definition.Duration.Default.Std().Seconds())),
 	})
 	return Column{
-		Name: RunLimitColumn, Kind: Changed, Type: command.Value_WHOLE, Unit: "s", Description: "Run limit",
+		Name: RunLimitColumn, Kind: Changed, Type: returned.Whole, Unit: "s", Description: "Run limit",
 		Cell: func(row int) string {
 			const field = setting.RunLimitField
 			return slices.Concat(s.plan.Rows[row].Settings[field], s.plan.Settings[field], usual)[0]
@@ -136,22 +172,18 @@ func defaultOf(d *definition.Definition, name string) []string {
 }
 
 // typeOf returns the type of the cells of a parameter, input or resource.
-func typeOf(d *definition.Definition, name string) command.Value_Type {
+func typeOf(d *definition.Definition, name string) returned.Type {
 	switch p := d.Parameter(name); {
 	case p == nil && isResource(name) && !isSize(name):
-		return command.Value_WHOLE
+		return returned.Whole
 	case p == nil || p.ArraySize != "" || p.Multiplicity.Many() && len(p.Default) > 1:
-		return command.Value_TEXT
+		return returned.Text
 	case p.Type == definition.Boolean:
-		return command.Value_BOOLEAN
+		return returned.Boolean
 	case p.Type == definition.Int || p.Type == definition.Long:
-		return command.Value_WHOLE
+		return returned.Whole
 	case p.Type.Numeric():
-		return command.Value_NUMBER
+		return returned.Number
 	}
-	return command.Value_TEXT
-}
-
-func isNumber(t command.Value_Type) bool {
-	return t == command.Value_WHOLE || t == command.Value_NUMBER
+	return returned.Text
 }

@@ -32,7 +32,7 @@ type feeder struct {
 	*Service
 	troubles map[string]trouble // by the ids of sweeps
 	// idle has, for sweeps whose rows all wait for inputs, the sum of their versions and those of their sources. Until
-	// it changes, their sheets need not be in memory.
+	// it changes, their outlines need not be in memory.
 	idle map[string]uint64
 }
 

@@ -20,38 +20,38 @@ import (
 
 // The name of a row identifies it when its sweep is submitted again, and is the folder of its results.
 
-// maxLabel is the greatest length in bytes of a name that a user gives a row.
-const maxLabel = 100
+// maxRowName is the greatest length in bytes of a name that a user gives a row.
+const maxRowName = 100
 
 func rowNameProblem(name string) string {
 	switch {
 	case name == "":
 		return "the name of the row is empty"
-	case len(name) > maxLabel:
-		return fmt.Sprintf("the name of a row has at most %d bytes", maxLabel)
+	case len(name) > maxRowName:
+		return fmt.Sprintf("the name of a row has at most %d bytes", maxRowName)
 	case strings.ContainsAny(name, `/\`) || filelist.CheckPath(name) != nil:
 		return "the name of a row must be possible as the name of a folder: without slashes and control characters"
 	}
 	return ""
 }
 
-// rowName joins the labels of a row. Names that look the same are the same, whichever program has saved them. A name
+// rowName joins the tags of a row. Names that look the same are the same, whichever program has saved them. A name
 // that is too long ends with a hash of all of it.
-func rowName(labels []string) string {
-	name := norm.NFC.String(strings.Join(strings.Fields(strings.Join(labels, "_")), " "))
+func rowName(tags []string) string {
+	name := norm.NFC.String(strings.Join(strings.Fields(strings.Join(tags, "_")), " "))
 	if len(name) > state.MaxRowName {
 		return withHash(command.Clip(name, state.MaxRowName-9), name)
 	}
 	return name
 }
 
-func withHash(label, whole string) string {
+func withHash(tag, whole string) string {
 	sum := sha256.Sum256([]byte(whole))
-	return label + "~" + hex.EncodeToString(sum[:4])
+	return tag + "~" + hex.EncodeToString(sum[:4])
 }
 
-// setLabels names the choices after their values and files. typed returns a cell as the user gave it.
-func (a *axis) setLabels(d *definition.Definition, typed func(row, column int) string) {
+// setTags names the choices after their values and files. typed returns a cell as the user gave it.
+func (a *axis) setTags(d *definition.Definition, typed func(row, column int) string) {
 	onlyResources := !slices.ContainsFunc(a.columns, func(name string) bool { return !isResource(name) })
 	parts := make([][]string, len(a.choices))
 	for column, name := range a.columns {
@@ -65,25 +65,25 @@ func (a *axis) setLabels(d *definition.Definition, typed func(row, column int) s
 			}
 		}
 		if d.Input(name) != nil {
-			texts = fileLabels(texts)
+			texts = fileTags(texts)
 		}
 		for row, text := range texts {
-			parts[row] = append(parts[row], safeLabel(text))
+			parts[row] = append(parts[row], safeTag(text))
 		}
 	}
 	for row := range a.choices {
-		a.choices[row].label = strings.Join(parts[row], "_")
+		a.choices[row].tag = strings.Join(parts[row], "_")
 	}
 }
 
-// safeLabel makes a text fit for the name of a folder. Texts that differ stay different, unless only in blanks and "_".
-func safeLabel(text string) string {
+// safeTag makes a text fit for the name of a folder. Texts that differ stay different, unless only in blanks and "_".
+func safeTag(text string) string {
 	if text == "" {
 		return "default"
 	}
 	text = norm.NFC.String(text)
 	isLossy := strings.Trim(text, ".") == ""
-	label := strings.Map(func(r rune) rune {
+	tag := strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("._+-,=", r) {
 			return r
 		}
@@ -91,48 +91,48 @@ func safeLabel(text string) string {
 		return '_'
 	}, text)
 	if isLossy {
-		return withHash(label, text)
+		return withHash(tag, text)
 	}
-	return label
+	return tag
 }
 
-// fileLabels returns the shortest labels that keep the files of a column apart: their names without the ending, else
+// fileTags returns the shortest tags that keep the files of a column apart: their names without the ending, else
 // with it, else their paths below the folder that all are in.
-func fileLabels(refs []string) []string {
+func fileTags(refs []string) []string {
 	paths := make([]string, len(refs))
 	for i, ref := range refs {
 		paths[i] = refPath(ref)
 	}
 	common := commonFolder(paths)
 	below := func(p string) string { return strings.TrimPrefix(p, common) }
-	for _, label := range []func(string) string{
+	for _, tag := range []func(string) string{
 		func(p string) string { return stem(path.Base(p)) }, path.Base,
 		func(p string) string { return stem(below(p)) }, below,
 	} {
-		if labels, areApart := labelsBy(refs, paths, label); areApart {
-			return labels
+		if tags, areApart := tagsBy(refs, paths, tag); areApart {
+			return tags
 		}
 	}
-	labels := make([]string, len(refs))
+	tags := make([]string, len(refs))
 	for i, ref := range refs { // URLs that differ only in their query, which can have a key
-		labels[i] = strings.Replace(withHash(stem(path.Base(paths[i])), ref), "~", "-", 1)
+		tags[i] = strings.Replace(withHash(stem(path.Base(paths[i])), ref), "~", "-", 1)
 	}
-	return labels
+	return tags
 }
 
-func labelsBy(refs, paths []string, label func(string) string) (labels []string, areApart bool) {
+func tagsBy(refs, paths []string, tag func(string) string) (tags []string, areApart bool) {
 	owners := map[string]string{}
 	for i, p := range paths {
 		text := ""
 		if p != "" {
-			text = label(p)
+			text = tag(p)
 		}
 		if owner, isTaken := owners[text]; isTaken && owner != refs[i] {
 			return nil, false
 		}
-		owners[text], labels = refs[i], append(labels, text)
+		owners[text], tags = refs[i], append(tags, text)
 	}
-	return labels, true
+	return tags, true
 }
 
 // refPath returns the part of a reference to a file that looks like a path.

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestLabelsOfFiles(t *testing.T) {
+func TestTagsOfFiles(t *testing.T) {
 	for refs, want := range map[string]string{
 		"@data/a.fits @data/b.fits.gz":                              "a b",
 		"@a.fits @a.csv":                                            `a.fits a.csv`,
@@ -16,8 +16,8 @@ func TestLabelsOfFiles(t *testing.T) {
 		"@a*b.fits @a?b.fits":                                       `a_b~\w{8} a_b~\w{8}`,
 	} {
 		var got []string
-		for _, label := range fileLabels(strings.Fields(refs)) {
-			got = append(got, safeLabel(label))
+		for _, tag := range fileTags(strings.Fields(refs)) {
+			got = append(got, safeTag(tag))
 		}
 		if !regexp.MustCompile("^"+want+"$").MatchString(strings.Join(got, " ")) || len(got) == 2 && got[0] == got[1] {
 			t.Errorf("%s: got %q, want %s", refs, got, want)
@@ -27,15 +27,15 @@ func TestLabelsOfFiles(t *testing.T) {
 
 func TestNamesCanBeFolders(t *testing.T) {
 	for _, text := range []string{"", ".", "..", "../x", "a\x00b", `a\b`, "Ω", strings.Repeat("é", 300)} {
-		name := rowName([]string{safeLabel(text)})
-		if problem := rowNameProblem(name[:min(len(name), maxLabel)]); problem != "" || len(name) > 200 {
+		name := rowName([]string{safeTag(text)})
+		if problem := rowNameProblem(name[:min(len(name), maxRowName)]); problem != "" || len(name) > 200 {
 			t.Errorf("%q gets the name %q: %s", text, name, problem)
 		}
 	}
 }
 
 func TestNamesThatLookTheSame(t *testing.T) {
-	if got, want := rowName([]string{"Mira\u00a0e\u0301", safeLabel("e\u0301")}), "Mira é_é"; got != want {
+	if got, want := rowName([]string{"Mira\u00a0e\u0301", safeTag("e\u0301")}), "Mira é_é"; got != want {
 		t.Errorf("got %+q, want %+q", got, want)
 	}
 }

@@ -232,16 +232,17 @@ func (p *plan) files(rows []int) map[content.File]string {
 	return files
 }
 
-// sources returns the ids of the sweeps from which rows take inputs.
-func (p *plan) sources() (ids []string) {
+// countSourceRows returns for each source how many of its rows the plan knows. A source adds new rows at its end.
+func (p *plan) countSourceRows() map[string]int {
+	rows := map[string]int{}
 	for i := range p.Rows {
 		for _, it := range p.Rows[i].Cells {
-			if it.Sweep != "" && !slices.Contains(ids, it.Sweep) {
-				ids = append(ids, it.Sweep)
+			if it.Sweep != "" {
+				rows[it.Sweep] = max(rows[it.Sweep], int(it.Row)+1)
 			}
 		}
 	}
-	return ids
+	return rows
 }
 
 func isResource(name string) bool { return strings.HasPrefix(name, definition.ResourcePrefix) }

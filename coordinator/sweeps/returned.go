@@ -5,28 +5,24 @@ import (
 	"slices"
 	"strings"
 
+	"consort/shared/returned"
+
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/value"
 )
 
-// MaxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
-const MaxReturned = 500
+// maxReturned limits the columns of returned values. A job has at most 100, but each could have other names.
+const maxReturned = 500
 
 // returnedPrefix begins the name of the column of a value whose own name is that of another column.
 const returnedPrefix = "returned_"
 
-// stateColumns are the names that conditions and tables have for each row.
-var stateColumns = []string{"row", "phase", "reason", "failure", "job", "site", "core_seconds"}
-
-// noType is the type of a column whose cells were all empty so far.
-const noType command.Value_Type = -1
-
 // returnedColumn is what the values with one name have in common.
 type returnedColumn struct {
 	name       string
-	position   int // among the values of the first row that had it
-	kind       command.Value_Type
+	position   int           // among the values of the first row that had it
+	kind       returned.Type // "" while all its cells are empty
 	unit       string
 	mixedUnits bool
 }
@@ -38,29 +34,24 @@ func (s *Sheet) addReturned(values []*command.Value) {
 		if i >= len(s.returned) || s.returned[i].name != v.Name {
 			i = slices.IndexFunc(s.returned, func(c returnedColumn) bool { return c.name == v.Name })
 		}
-		if i < 0 && len(s.returned) == MaxReturned {
-			s.HasMoreValues = true
+		if i < 0 && len(s.returned) == maxReturned {
+			s.hasMoreValues = true
 			continue
 		}
 		if i < 0 {
-			i, s.returned = len(s.returned), append(s.returned, returnedColumn{name: v.Name, position: n, kind: noType})
+			i, s.returned = len(s.returned), append(s.returned, returnedColumn{name: v.Name, position: n})
 		}
 		if v.Text != "" {
-			s.returned[i].add(v.Type, s.unitOf(v))
+			s.returned[i].add(v.Type.Returned(), s.unitOf(v))
 		}
 	}
 }
 
-func (c *returnedColumn) add(kind command.Value_Type, unit string) {
-	switch {
-	case c.kind == noType:
-		c.kind, c.unit = kind, unit
-	case kind == c.kind:
-	case isNumber(c.kind) && isNumber(kind):
-		c.kind = command.Value_NUMBER
-	default:
-		c.kind = command.Value_TEXT
+func (c *returnedColumn) add(kind returned.Type, unit string) {
+	if c.kind == "" {
+		c.unit = unit
 	}
+	c.kind = c.kind.With(kind)
 	c.mixedUnits = c.mixedUnits || !value.SameUnit(c.unit, unit)
 }
 
@@ -85,8 +76,8 @@ func (c *returnedColumn) of(r *Row) *command.Value {
 
 // appendReturned adds the columns of the returned values to those of what varies.
 func (s *Sheet) appendReturned(all []Column) []Column {
-	taken := slices.Clone(stateColumns)
-	for _, c := range all {
+	taken := []string{rowColumn}
+	for _, c := range slices.Concat(all, s.StateColumns()) {
 		taken = append(taken, strings.ToLower(c.Name))
 	}
 	for _, r := range s.returned {
@@ -102,15 +93,12 @@ func (s *Sheet) appendReturned(all []Column) []Column {
 }
 
 func (s *Sheet) columnOf(r returnedColumn) Column {
-	c := Column{Name: r.name, Kind: Returned, Type: r.kind}
+	c := Column{Name: r.name, Kind: Returned, Type: cmp.Or(r.kind, returned.Number)}
 	c.Cell = func(row int) string { return r.of(s.Row(row)).GetText() }
 	c.Unit, c.UCD, c.Description = s.Definition.Returned(r.name)
 	c.Unit = cmp.Or(r.unit, c.Unit)
 	if r.mixedUnits {
 		c.Unit, c.UnitOf = "", func(row int) string { return s.unitOf(r.of(s.Row(row))) }
-	}
-	if r.kind == noType {
-		c.Type = command.Value_NUMBER
 	}
 	return c
 }

@@ -40,7 +40,7 @@ func (s *Service) settle(ctx context.Context, id string) error {
 }
 
 func (s *Service) settleOnce(ctx context.Context, id string) error {
-	sheet, err := s.resetOutdated(ctx, id)
+	o, err := s.resetOutdated(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -58,39 +58,39 @@ func (s *Service) settleOnce(ctx context.Context, id string) error {
 		}
 	}
 
-	if sheet.Record.Unsettled {
-		_, err = s.do(ctx, &command.ResetRows{Id: id, Revision: sheet.Record.Revision, Settled: true})
+	if o.Record.Unsettled {
+		_, err = s.do(ctx, &command.ResetRows{Id: id, Revision: o.Record.Revision, Settled: true})
 	}
 	return err
 }
 
-// resetOutdated returns a sheet without outdated rows.
-func (s *Service) resetOutdated(ctx context.Context, id string) (*Sheet, error) {
+// resetOutdated returns an outline without outdated rows.
+func (s *Service) resetOutdated(ctx context.Context, id string) (*outline, error) {
 	for {
 		if err := s.cfg.Log.WaitRead(ctx); err != nil {
 			return nil, err
 		}
-		sheet, err := s.sheet(id)
+		o, err := s.outline(id)
 		if err != nil {
 			return nil, err
 		}
-		if sheet.Record.Aborting && sheet.Record.Pass != nil {
+		if o.Record.Aborting && o.Record.Pass != nil {
 			if err := s.pass(ctx, id); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		sources, err := s.sourcesOf(sheet)
+		sources, err := s.sourcesOf(o)
 		if err != nil {
 			return nil, err
 		}
 
-		rows := sheet.outdatedRows(sources)
+		rows := o.outdatedRows(sources)
 		if len(rows) == 0 {
-			return sheet, nil
+			return o, nil
 		}
 		for some := range slices.Chunk(rows, state.MaxResetRows) {
-			body := &command.ResetRows{Id: id, Revision: sheet.Record.Revision, Rows: some}
+			body := &command.ResetRows{Id: id, Revision: o.Record.Revision, Rows: some}
 			for result := new(command.Result); !result.Done; {
 				if result, err = s.do(ctx, body); err != nil {
 					return nil, err
@@ -101,10 +101,10 @@ func (s *Service) resetOutdated(ctx context.Context, id string) (*Sheet, error) 
 }
 
 // sourcesOf returns the sweeps from which a sweep takes inputs, by their ids, without deleted ones.
-func (s *Service) sourcesOf(sheet *Sheet) (map[string]*Sheet, error) {
-	sources := map[string]*Sheet{}
-	for _, id := range sheet.Record.Sources {
-		source, err := s.sheet(id)
+func (s *Service) sourcesOf(o *outline) (map[string]*outline, error) {
+	sources := map[string]*outline{}
+	for _, id := range o.Record.Sources {
+		source, err := s.outline(id)
 		if err == nil {
 			sources[id] = source
 		} else if !errors.Is(err, command.ErrNotFound) {
@@ -114,9 +114,9 @@ func (s *Service) sourcesOf(sheet *Sheet) (map[string]*Sheet, error) {
 	return sources, nil
 }
 
-func (s *Sheet) outdatedRows(sources map[string]*Sheet) (rows []*command.ResetRows_Row) {
-	for i := range s.rows {
-		if stored := s.stored(i); s.isOutdated(i, sources) {
+func (o *outline) outdatedRows(sources map[string]*outline) (rows []*command.ResetRows_Row) {
+	for i, stored := range o.stored {
+		if o.isOutdated(i, sources) {
 			rows = append(rows, &command.ResetRows_Row{Index: uint32(i), Version: stored.GetVersion(), Job: stored.GetJob()})
 		}
 	}
@@ -125,11 +125,11 @@ func (s *Sheet) outdatedRows(sources map[string]*Sheet) (rows []*command.ResetRo
 
 // isOutdated reports whether a row's job is older than its values or its inputs. While a sweep is aborted, a row that
 // waits for a job is outdated, too. A row that its owner has aborted does not start again because of its inputs.
-func (s *Sheet) isOutdated(i int, sources map[string]*Sheet) bool {
-	stored, r := s.stored(i), &s.plan.Rows[i]
+func (o *outline) isOutdated(i int, sources map[string]*outline) bool {
+	stored, r := o.stored[i], &o.plan.Rows[i]
 	switch {
 	case stored.GetPhase() == "":
-		return s.Record.Aborting
+		return o.Record.Aborting
 	case stored.Generation < r.Since:
 		return true
 	case stored.Phase == string(uws.Aborted):
@@ -142,7 +142,7 @@ func (s *Sheet) isOutdated(i int, sources map[string]*Sheet) bool {
 			continue
 		}
 		if source := sources[it.Sweep]; source != nil {
-			if now := source.stored(int(it.Row)); now.GetPhase() == "" || now.Job != from[0] {
+			if now := source.stored[it.Row]; now.GetPhase() == "" || now.Job != from[0] {
 				return true
 			}
 		}

@@ -2,8 +2,8 @@ package sweeps
 
 import (
 	"cmp"
-	"errors"
 	"slices"
+	"strings"
 	"sync"
 
 	"consort/coordinator/command"
@@ -13,14 +13,11 @@ import (
 	"consort/shared/uws"
 )
 
-// Sheet is a sweep with all its rows, at one version. It does not change, and callers must not change it.
+// Sheet is an outline with what the jobs of its rows say. It does not change, and callers must not change it.
 type Sheet struct {
-	Record     *state.Sweep
-	Definition *definition.Definition
+	*outline
 
-	HasMoreValues bool // the rows have returned more than MaxReturned different names
-
-	plan          *plan
+	hasMoreValues bool     // the rows have returned more than maxReturned different names
 	changed       []string // names that do not vary, but that retries have changed
 	rows          []*Row   // nil for a row that never had a job
 	returned      []returnedColumn
@@ -30,6 +27,7 @@ type Sheet struct {
 	// These are computed once, when they are needed.
 	failures      func() []failure
 	secondsPerRow func() float64
+	valuesNote    func() string
 }
 
 // Row is the state of a row.
@@ -38,15 +36,16 @@ type Row struct {
 	Phase uws.Phase // QUEUED without a job; ERROR also at the run limit; never ARCHIVED
 
 	// These are as they were when the row got its phase.
-	Reason, Class string
-	Site          string
-	StartedUs     int64
-	EndedUs       int64
-	RanSeconds    float64 // of the last attempt
-	CoreSeconds   float64 // of all attempts of the job
-	Values        []*command.Value
-	Results       []*command.Output // only if it has completed
-	Expired       bool              // the files of its job are deleted
+	Reason      string // why it has not completed, or why it lacks values
+	Class       string
+	Site        string
+	StartedUs   int64
+	EndedUs     int64
+	RanSeconds  float64 // of the last attempt
+	CoreSeconds float64 // of all attempts of the job
+	Values      []*command.Value
+	Results     []*command.Output // only if it has completed
+	Expired     bool              // the files of its job are deleted
 
 	failureID string
 	stored    *state.SweepRow
@@ -59,141 +58,63 @@ func (r *Row) HasFailed() bool {
 
 var rowWithoutJob = &Row{Phase: uws.Queued}
 
-// Len returns the number of rows.
-func (s *Sheet) Len() int { return len(s.plan.Rows) }
-
-// Name returns the name of a row.
-func (s *Sheet) Name(i int) string { return s.plan.Rows[i].Name }
-
 // Row returns the state of a row. It never shows an outdated job.
 func (s *Sheet) Row(i int) *Row {
-	if r := s.rows[i]; r != nil && r.stored.Phase != "" && r.stored.Generation >= s.plan.Rows[i].Since {
-		return r
+	if s.current(i) == nil {
+		return rowWithoutJob
 	}
-	return rowWithoutJob
+	return s.rows[i]
 }
 
-// stored returns the record of a row, nil if it has none.
-func (s *Sheet) stored(i int) *state.SweepRow {
-	if s.rows[i] == nil {
-		return nil
+// refreshed returns the sheet of a newer outline. It reads only the jobs of rows that have changed.
+func (s *Sheet) refreshed(v *state.View, o *outline) (*Sheet, error) {
+	next := &Sheet{outline: o, rows: make([]*Row, o.Len())}
+	if s != nil {
+		copy(next.rows, s.rows)
+		next.changed, next.coreSeconds = s.changed, s.coreSeconds
 	}
-	return s.rows[i].stored
-}
-
-// maxCachedRows limits the rows of all sheets in memory. A row needs about 1 kB.
-const maxCachedRows = 300_000
-
-// sheetCache has the sheets that were used last.
-type sheetCache struct {
-	mu      sync.Mutex
-	entries []*cachedSheet // the least recently used first
-}
-
-type cachedSheet struct {
-	id   string
-	rows int
-
-	mu    sync.Mutex
-	sheet *Sheet
-	// next is the plan that this node has stored last, so that it need not read it again.
-	next       *plan
-	nextSHA256 string
-}
-
-func (c *sheetCache) entry(id string, rows int) *cachedSheet {
-	const leastRows = 1000 // as which a small sweep counts, so that the list stays short
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e := &cachedSheet{id: id}
-	if i := slices.IndexFunc(c.entries, func(other *cachedSheet) bool { return other.id == id }); i >= 0 {
-		e = c.entries[i]
-		c.entries = slices.Delete(c.entries, i, i+1)
+	if s == nil || s.plan != o.plan {
+		next.changed = o.plan.changedNames()
 	}
-	e.rows, c.entries = max(rows, leastRows), append(c.entries, e)
-
-	total := 0
-	for i, other := range slices.Backward(c.entries) {
-		if total += other.rows; total > maxCachedRows {
-			c.entries = slices.Delete(c.entries, 0, i+1)
-			break
-		}
+	if s != nil && s.Record.Digest == o.Record.Digest {
+		next.returned, next.hasMoreValues = slices.Clone(s.returned), s.hasMoreValues
 	}
-	return e
-}
 
-// sheet returns a visible sweep as this node has it now. It reads only the rows that have changed since the last call.
-func (s *Service) sheet(id string) (sheet *Sheet, err error) {
-	err = s.cfg.State.View(func(v *state.View) error {
-		record, err := v.Sweep(id)
-		if errors.Is(err, state.ErrNotFound) || err == nil && !record.IsVisible() {
-			return errNoSweep(id)
-		}
-		if err != nil {
-			return err
-		}
-
-		e := s.sheets.entry(id, int(record.Rows))
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		if e.sheet == nil || e.sheet.Record.Version < record.Version {
-			next, err := s.refresh(v, e, record)
-			if err != nil {
-				return err
-			}
-			e.sheet = next
-		}
-		sheet = e.sheet
-		return nil
-	})
-	return sheet, err
-}
-
-// refresh returns the sheet of a newer record.
-func (s *Service) refresh(v *state.View, e *cachedSheet, record *state.Sweep) (*Sheet, error) {
-	next := *cmp.Or(e.sheet, new(Sheet))
-	version := next.Record.GetVersion()
-	if next.Record.GetGeneration() != record.Generation {
-		if err := s.setPlan(&next, e, record); err != nil {
-			return nil, err
-		}
-	}
-	changed, err := v.ChangedRows(record.Id, version)
-	if err != nil {
+	if err := next.readChangedRows(v); err != nil {
 		return nil, err
 	}
-
-	next.Record, next.returned = record, slices.Clone(next.returned)
-	if len(changed) > 0 || len(next.rows) < next.Len() {
-		next.rows = append(make([]*Row, 0, next.Len()), next.rows...)[:next.Len()]
-	}
-	for _, stored := range changed {
-		row, err := readRow(v, stored)
-		if err != nil {
-			return nil, err
-		}
-		if old := next.rows[stored.Index]; old != nil {
-			next.coreSeconds -= old.CoreSeconds
-		}
-		next.rows[stored.Index], next.coreSeconds = row, next.coreSeconds+row.CoreSeconds
-		next.addReturned(row.Values)
-	}
 	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
-	return &next, next.readDestruction(v)
+	next.valuesNote = sync.OnceValue(next.describeMissingValues)
+	return next, next.readDestruction(v)
 }
 
-func (s *Service) setPlan(sheet *Sheet, e *cachedSheet, record *state.Sweep) (err error) {
-	if sheet.plan = e.next; e.nextSHA256 != record.Plan.Sha256 {
-		if sheet.plan, err = s.readPlan(record.Plan); err != nil {
-			return err
+func (s *Sheet) readChangedRows(v *state.View) error {
+	var changed []*state.SweepRow
+	for i, stored := range s.stored {
+		if old := cmp.Or(s.rows[i], rowWithoutJob); old.stored != stored {
+			changed, s.coreSeconds = append(changed, stored), s.coreSeconds-old.CoreSeconds
 		}
 	}
-	if sheet.Record.GetDigest() != record.Digest {
-		sheet.returned, sheet.HasMoreValues = nil, false
+	byJob := slices.Clone(changed)
+	slices.SortFunc(byJob, func(a, b *state.SweepRow) int { return strings.Compare(a.Job, b.Job) })
+	err := v.InOrder(func(v *state.View) (err error) {
+		for _, stored := range byJob {
+			if s.rows[stored.Index], err = readRow(v, stored); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	sheet.changed = sheet.plan.changedNames()
-	sheet.Definition, err = s.cfg.Definitions.OfJob(record.Definition, record.DefinitionVersion)
-	return err
+
+	for _, stored := range changed { // the order of the rows gives that of the columns
+		row := s.rows[stored.Index]
+		s.coreSeconds += row.CoreSeconds
+		s.addReturned(row.Values)
+	}
+	return nil
 }
 
 // readDestruction notes when the files of the first row that has some are deleted.
@@ -249,6 +170,6 @@ func (r *Row) readJob(v *state.View) error {
 		return err
 	}
 	results, err := v.Results(j.Id)
-	r.Values, r.Results = results.GetValues(), results.GetOutputs()
+	r.Values, r.Results, r.Reason = results.GetValues(), results.GetOutputs(), strings.Join(results.GetValueNotes(), "; ")
 	return err
 }

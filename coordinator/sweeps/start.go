@@ -24,11 +24,11 @@ const (
 	bytesPerCommand = 48 << 10
 )
 
-// starter makes the jobs of the rows of one sheet.
+// starter makes the jobs of the rows of one sweep.
 type starter struct {
 	*Service
-	sheet     *Sheet
-	sources   map[string]*Sheet
+	sweep     *outline
+	sources   map[string]*outline
 	owner     auth.Principal
 	published *definitions.Published
 	secrets   map[string][]string
@@ -37,21 +37,21 @@ type starter struct {
 // startRows gives jobs to the first rows that have none and whose inputs are there, at most limit.
 func (s *Service) startRows(ctx context.Context, id string, limit int) (started int, err error) {
 	st := &starter{Service: s}
-	if st.sheet, err = s.sheet(id); err != nil {
+	if st.sweep, err = s.outline(id); err != nil {
 		return 0, err
 	}
-	if st.sources, err = s.sourcesOf(st.sheet); err != nil {
+	if st.sources, err = s.sourcesOf(st.sweep); err != nil {
 		return 0, err
 	}
 	rows := st.readyRows(limit)
 	if len(rows) == 0 {
 		return 0, nil
 	}
-	st.owner = s.cfg.Guard.ActingFor(st.sheet.Record.Owner)
-	if st.published, err = s.cfg.Definitions.Get(versionOf(st.sheet.Record)); err != nil {
+	st.owner = s.cfg.Guard.ActingFor(st.sweep.Record.Owner)
+	if st.published, err = s.cfg.Definitions.Get(versionOf(st.sweep.Record)); err != nil {
 		return 0, err
 	}
-	if st.secrets, err = s.readSecrets(st.sheet.plan); err != nil {
+	if st.secrets, err = s.readSecrets(st.sweep.plan); err != nil {
 		return 0, err
 	}
 
@@ -67,8 +67,8 @@ func (s *Service) startRows(ctx context.Context, id string, limit int) (started 
 }
 
 func (st *starter) readyRows(limit int) (rows []int) {
-	for i := 0; i < st.sheet.Len() && len(rows) < limit; i++ {
-		if st.sheet.stored(i).GetPhase() == "" && st.hasInputs(&st.sheet.plan.Rows[i]) {
+	for i := 0; i < st.sweep.Len() && len(rows) < limit; i++ {
+		if st.sweep.stored[i].GetPhase() == "" && st.hasInputs(&st.sweep.plan.Rows[i]) {
 			rows = append(rows, i)
 		}
 	}
@@ -81,7 +81,8 @@ func (st *starter) hasInputs(r *planRow) bool {
 		return true
 	}
 	for i := range r.Cells {
-		if source := st.sources[r.Cells[i].Sweep]; source != nil && !source.Row(int(r.Cells[i].Row)).Phase.Final() {
+		source := st.sources[r.Cells[i].Sweep]
+		if source != nil && !uws.Phase(source.current(int(r.Cells[i].Row)).GetPhase()).Final() {
 			return false
 		}
 	}
@@ -90,8 +91,8 @@ func (st *starter) hasInputs(r *planRow) bool {
 
 // job returns the command for the job of a row. If the row cannot run, the job is in ERROR and says why.
 func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
-	r, record := &st.sheet.plan.Rows[i], st.sheet.Record
-	request, err := st.sheet.plan.request(r)
+	r, record := &st.sweep.plan.Rows[i], st.sweep.Record
+	request, err := st.sweep.plan.request(r)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 	var body *command.CreateJob
 	if failure == "" {
 		body, err = st.cfg.Jobs.Prepare(ctx, st.owner, jobs.CreateRequest{
-			Definition: versionOf(record), Request: request, Run: true, Reuse: st.sheet.plan.Reuse,
+			Definition: versionOf(record), Request: request, Run: true, Reuse: st.sweep.plan.Reuse,
 		})
 		if err != nil && !isFinal(err) {
 			return nil, err
@@ -142,7 +143,7 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 		if it.Sweep == "" {
 			continue
 		}
-		input, source := st.sheet.plan.Columns[column], st.sources[it.Sweep]
+		input, source := st.sweep.plan.Columns[column], st.sources[it.Sweep]
 		from := &command.RowOfSweep_Source{Sweep: it.Sweep, Index: it.Row}
 		row.From = append(row.From, from)
 		if source == nil {
@@ -150,13 +151,14 @@ func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.Ro
 			continue
 		}
 
-		from.Job = source.stored(int(it.Row)).Job
+		ended := source.stored[it.Row]
+		from.Job = ended.Job
 		request.Parameters[input] = []string{definition.ResultScheme + from.Job + "/" + it.Result}
 		request.RowByRow = append(request.RowByRow, input)
-		if ended := source.Row(int(it.Row)); ended.Phase != uws.Completed && failure == "" {
+		if uws.Phase(ended.Phase) != uws.Completed && failure == "" {
 			failure = fmt.Sprintf("input %s was to come from row %s of %s, which did not complete",
 				input, it.Text, source.Record.Name)
-			if failedBy = it.Sweep; ended.Job != "" {
+			if failedBy = it.Sweep; ended.Job != "" && !ended.Gone {
 				failure += " (job " + ended.Job + ")"
 			}
 		}
@@ -180,7 +182,7 @@ func (st *starter) propose(ctx context.Context, bodies []*command.CreateJob) err
 				break
 			}
 		}
-		record := st.sheet.Record
+		record := st.sweep.Record
 		_, err := st.do(ctx, &command.StartRows{Id: record.Id, Revision: record.Revision, Jobs: bodies[:n]})
 		isRefused := isFinal(err) || errors.Is(err, command.ErrIllegalPhase) || errors.Is(err, command.ErrOverLimit)
 

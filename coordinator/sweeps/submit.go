@@ -191,7 +191,7 @@ func (m *merger) place(places []string, n int) string {
 // preview returns the first rows of the request.
 func (m *merger) preview() (rows []userapi.SweepRow) {
 	n := min(len(m.asked.Rows), previewRows)
-	sheet := &Sheet{Definition: m.definition, plan: m.asked, rows: make([]*Row, n)}
+	sheet := &Sheet{outline: &outline{Definition: m.definition, plan: m.asked, stored: make([]*state.SweepRow, n)}}
 	for i := range n {
 		row := sheet.RowView(i, sheet.Columns())
 		rows = append(rows, userapi.SweepRow{Name: row.Name, Cells: row.Cells})
@@ -232,7 +232,7 @@ func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change 
 		return err
 	}
 
-	e := s.sheets.entry(id, len(n.plan.Rows))
+	e := s.cache.entry(id, len(n.plan.Rows))
 	e.mu.Lock()
 	e.next, e.nextSHA256 = n.plan, body.Plan.Sha256
 	e.mu.Unlock()
@@ -267,7 +267,8 @@ func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
 	d := n.published.Definition
 	body := &command.SaveSweep{
 		Id: id, Owner: owner, Name: n.name, Generation: n.generation, Rows: uint32(len(n.plan.Rows)),
-		Definition: d.Name, Version: d.Version, Digest: n.published.Record.Digest, Sources: n.plan.sources(),
+		Definition: d.Name, Version: d.Version, Digest: n.published.Record.Digest,
+		Sources:          slices.Sorted(maps.Keys(n.plan.countSourceRows())),
 		RetentionSeconds: int64(d.Retention.Default.Std().Seconds()),
 		Varies:           command.Clip(strings.Join(n.plan.Columns, ", "), 200),
 	}
@@ -308,6 +309,7 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) != nil {
 		return view, err
 	}
+	view.Notes = append(view.Notes, sheet.describeGrowth(sources)...)
 	view.Users, view.Groups = r.Sharing.GetUsers(), r.Sharing.GetGroups()
 	if view.Reason == "" && r.WithoutJob() > 0 {
 		view.Reason = s.whyRowsWait(r, sources)

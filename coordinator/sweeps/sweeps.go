@@ -1,8 +1,10 @@
 // Package sweeps runs many jobs of one definition as one piece of work. It knows nothing of HTTP.
 //
 //	plan.go            all values and rows of a sweep; one stored file
-//	submit.go, …       a request becomes a plan: expand.go makes its rows, merge.go compares them with the stored ones
-//	sheet.go, …        the plan and the state of its rows, in memory, for all that reads
+//	submit.go, …       a request becomes a plan: axes.go reads what varies, expand.go makes the rows from that, and
+//	                   merge.go compares them with the stored ones
+//	outline.go         the plan, and the job and phase of each row, in memory
+//	sheet.go, …        an outline with the values, results and failures of its jobs, for all that reads
 //	settle.go          takes outdated jobs out of their rows
 //	feed.go            on the leader: gives rows their jobs
 //
@@ -43,8 +45,8 @@ type Config struct {
 // Service is safe for concurrent use. Its methods take the name of one of the caller's sweeps, OWNER:NAME, or an id.
 // They fail with command.ErrNotFound for a sweep that the caller may not read.
 type Service struct {
-	cfg    Config
-	sheets sheetCache
+	cfg   Config
+	cache cache
 }
 
 // New returns a Service.

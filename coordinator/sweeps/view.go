@@ -36,7 +36,7 @@ func Summary(r *state.Sweep) userapi.Sweep {
 // View returns the sweep with its values and failures, but without its sources and readers.
 func (s *Sheet) View() userapi.Sweep {
 	view := Summary(s.Record)
-	view.Values, view.Failures = s.fixedValues(), s.failures()
+	view.Values, view.Failures, view.Notes = s.fixedValues(), s.failures(), s.Notes()
 	view.CoreSeconds, view.Destruction = max(0, s.coreSeconds), timeOf(s.destructionUs)
 	if s.Record.HasWork() {
 		view.SecondsLeft = s.secondsPerRow() * (float64(view.Counts.Waiting) + float64(view.Counts.Running)/2)

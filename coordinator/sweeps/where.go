@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/returned"
+
 	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/usertext"
@@ -69,23 +71,7 @@ func (s *Sheet) condition(text string) (func(row int) bool, error) {
 }
 
 func (s *Sheet) columnNamed(name string) (Column, error) {
-	ofRow := func(name string, cell func(*Row) string) Column {
-		return Column{Name: name, Cell: func(row int) string { return cell(s.Row(row)) }}
-	}
-	seconds := ofRow("core_seconds", func(r *Row) string { return strconv.FormatFloat(r.CoreSeconds, 'f', -1, 64) })
-	seconds.Type = command.Value_NUMBER
-	all := slices.Concat([]Column{
-		{Name: "row", Cell: s.Name},
-		ofRow("failure", func(r *Row) string { return r.failureID }),
-	},
-		s.Columns(), []Column{
-			ofRow("phase", func(r *Row) string { return string(r.Phase) }),
-			ofRow("reason", func(r *Row) string { return r.Reason }),
-			ofRow("job", func(r *Row) string { return r.Job }),
-			ofRow("site", func(r *Row) string { return r.Site }),
-			seconds,
-		})
-
+	all := slices.Concat([]Column{{Name: rowColumn, Cell: s.Name}}, s.Columns(), s.StateColumns())
 	var names []string
 	for _, isSame := range []func(a, b string) bool{func(a, b string) bool { return a == b }, strings.EqualFold} {
 		names = nil
@@ -102,21 +88,21 @@ func (s *Sheet) columnNamed(name string) (Column, error) {
 // comparison returns a function that compares a cell of a column with a value.
 func (s *Sheet) comparison(c Column, wanted string) (func(cell string) (order int, isComparable bool), error) {
 	switch {
-	case isNumber(c.Type):
+	case c.Type.IsNumber():
 		return compareBy(wanted, value.Number.Compare, func(text string) (value.Number, error) {
 			if bare, err := value.WithoutUnit(text, c.Unit); err == nil {
 				text = bare
 			}
 			return value.ParseNumber(text)
 		})
-	case c.Type == command.Value_BOOLEAN:
+	case c.Type == returned.Boolean:
 		return compareBy(wanted, strings.Compare, func(text string) (string, error) {
 			b, err := value.ParseBoolean(text)
 			return strconv.FormatBool(b), err
 		})
 	case c.Kind != Returned && isSize(c.Name):
 		return compareBy(wanted, cmp.Compare, config.ParseSize)
-	case c.Name == "phase" && c.Kind != Returned && s.Definition.Parameter(c.Name) == nil:
+	case c.Name == "phase" && c.Kind == State:
 		wanted = strings.ToUpper(wanted)
 		if !slices.Contains(rowPhases, uws.Phase(wanted)) {
 			return nil, fmt.Errorf("must be one of %v", rowPhases)

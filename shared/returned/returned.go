@@ -45,6 +45,20 @@ const (
 	Boolean Type = "boolean"
 )
 
+// IsNumber reports whether a type is Whole or Number.
+func (t Type) IsNumber() bool { return t == Whole || t == Number }
+
+// With returns the type of a column of type t after it gets a cell of another one. A column without cells has "".
+func (t Type) With(other Type) Type {
+	switch {
+	case t == "" || t == other:
+		return other
+	case t.IsNumber() && other.IsNumber():
+		return Number
+	}
+	return Text
+}
+
 // Value is one returned value.
 type Value struct {
 	Name string

@@ -375,6 +375,36 @@ func TestGatheredSweepGrows(t *testing.T) {
 	w.alice.want(0, "1 that differed", gather+" --replace")
 }
 
+func TestSourceGrows(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	const next = "sweep submit trial --name two --each data=sweep:one/answer"
+	w.alice.ok("sweep submit trial --name one --each number=1")
+	w.alice.ok(next)
+	w.alice.ok("sweep submit trial --name one --each number=1..3")
+	w.runRows(4)
+	const note = "has no row for 2 rows of one; submit it again"
+	w.alice.want(0, note, "sweep get two")
+	w.alice.want(0, note, "sweep wait two")
+	w.alice.ok(next)
+	if got := w.alice.ok("sweep get two"); strings.Contains(got, "has no row") {
+		t.Errorf("want no note after the second submit:\n%s", got)
+	}
+}
+
+func TestGatherWithoutFailedRows(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.alice.ok("sweep submit trial --name nights --each number=1,2")
+	w.runRows(2, "2")
+	const gather = "job submit trial -f data=sweep:nights/answer"
+	w.alice.want(1, "lacks 1 of 2 rows", gather)
+	w.alice.ok(gather + " --partial --label rest")
+	if jobs := w.runRows(1); jobs[0].Label != "rest" {
+		t.Errorf("the job %q ran, want the one with --partial", jobs[0].Label)
+	}
+}
+
 func TestWiderPatternKeepsRows(t *testing.T) {
 	t.Parallel()
 	w, dir := newWorld(t), t.TempDir()

@@ -133,6 +133,7 @@ func (a *App) printSweep(s *userapi.Sweep) error {
 		{"Created (UTC)", timeText(s.Created)}, {"Ended (UTC)", timeText(s.Ended)},
 		{"Kept until (UTC)", timeText(s.Destruction)},
 		{"Shared with users", strings.Join(s.Users, ", ")}, {"Shared with groups", strings.Join(s.Groups, ", ")},
+		{"Notes", strings.Join(s.Notes, ". ")},
 	})
 	if err != nil {
 		return err

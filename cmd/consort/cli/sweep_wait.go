@@ -61,6 +61,7 @@ func (a *App) waitForSweep(
 	case err != nil:
 		return s, waitError(err, "sweep", name, limit)
 	}
+	a.warnAll(s.Notes)
 	return s, sweepError(s, name)
 }
 

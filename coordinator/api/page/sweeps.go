@@ -1,6 +1,7 @@
 package page
 
 import (
+	"fmt"
 	"strings"
 
 	"consort/coordinator/api/request"
@@ -58,4 +59,15 @@ func Count(n int, noun string) string {
 		noun += "s"
 	}
 	return Number(int64(n)) + " " + noun
+}
+
+// CoreTime returns an amount of core seconds in a unit that fits.
+func CoreTime(seconds float64) string {
+	switch {
+	case seconds < 120:
+		return fmt.Sprintf("%.0f core seconds", seconds)
+	case seconds < 7200:
+		return fmt.Sprintf("%.0f core minutes", seconds/60)
+	}
+	return fmt.Sprintf("%.1f core hours", seconds/3600)
 }

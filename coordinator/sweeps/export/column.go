@@ -43,8 +43,6 @@ func (c *column) isText() bool { return c.kind() == returned.Text }
 // isTooWide reports whether a column has whole numbers, such as identifiers, that no type of numbers can hold.
 func (c *column) isTooWide() bool { return c.found == returned.Number && c.wide && !c.fraction }
 
-func isNumber(t returned.Type) bool { return t == returned.Whole || t == returned.Number }
-
 // observe adds a cell. It is written as raw if the column turns out to be text, and otherwise as value, of type t.
 func (c *column) observe(raw, value string, t returned.Type) {
 	c.observeText(raw)
@@ -53,15 +51,8 @@ func (c *column) observe(raw, value string, t returned.Type) {
 	}
 
 	c.filled++
-	switch {
-	case c.found == "" || c.found == t:
-		c.found = t
-	case isNumber(c.found) && isNumber(t):
-		c.found = returned.Number
-	default:
-		c.found = returned.Text
-	}
-	if isNumber(t) {
+	c.found = c.found.With(t)
+	if t.IsNumber() {
 		c.observeNumber(value)
 	}
 }
@@ -69,7 +60,7 @@ func (c *column) observe(raw, value string, t returned.Type) {
 // observeDeclared adds a cell that should have the declared type. Several values of a parameter, for example, do not.
 func (c *column) observeDeclared(cell string) {
 	t := c.declared
-	if isNumber(t) && cell != "" {
+	if t.IsNumber() && cell != "" {
 		if _, found := returned.ParseNumber(cell); found != returned.Whole {
 			t = found
 		}

@@ -119,6 +119,18 @@ func TestTable(t *testing.T) {
 	}
 }
 
+func TestValuesThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	s := runSweep(t, row{"a", "1", `{"n": 1}`, nil}, row{"b", "2", `{"n": `, nil}, row{"c", "3", `{`, nil})
+
+	const note = "values are missing in 2 completed rows, such as b: "
+	s.wantNotes(s.get(http.StatusOK, "table"), note)
+	s.WantWords(s.Want(http.StatusOK, s.GetAs(coordtest.Alice, "/api/v1/sweeps/scan")).Text(), note)
+	if got := s.get(http.StatusOK, "table?where=reason!=").Text(); strings.Count(got, ",COMPLETED,") != 2 {
+		t.Errorf("got %q, want rows b and c, each with a reason", got)
+	}
+}
+
 // ecsv returns an invented table with one column of numbers.
 func ecsv(name, unit, cells string) string {
 	return "# %ECSV 1.0\n# ---\n# datatype:\n# - {name: " + name + ", unit: " + unit + ", datatype: float64}\n" + name +

@@ -2,8 +2,6 @@ package export
 
 import (
 	"fmt"
-	"math"
-	"strconv"
 
 	"consort/coordinator/sweeps"
 	"consort/shared/returned"
@@ -24,16 +22,16 @@ type sheetTable struct {
 
 // OfSweep returns the table with one line for each of some rows. link returns the address of a job's result.
 func OfSweep(sheet *sweeps.Sheet, rows []int, link func(job, result string) string) *Table {
-	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows))}, sheet: sheet}
+	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows)), notes: sheet.Notes()}, sheet: sheet}
 	t.add(rowColumn(), sheet.Name)
 	t.addValues()
 	t.addState()
 	t.addLinks(link)
 	t.addMixedUnits()
 
-	for i := range t.columns {
-		for _, row := range rows {
-			t.columns[i].observeDeclared(t.cells[i](row))
+	for _, row := range rows { // row by row, because the cells of a row are near each other in memory
+		for i, cell := range t.cells {
+			t.columns[i].observeDeclared(cell(row))
 		}
 	}
 	t.rows = func(visit func([]string) error) error {
@@ -55,10 +53,14 @@ func (t *sheetTable) add(c column, cell func(row int) string) {
 	t.columns, t.cells = append(t.columns, c), append(t.cells, cell)
 }
 
+func columnOf(c sweeps.Column) column {
+	return column{name: c.Name, unit: c.Unit, ucd: c.UCD, description: c.Description, declared: c.Type}
+}
+
 func (t *sheetTable) addValues() {
 	var renamed []string
 	for _, c := range t.sheet.Columns() {
-		t.add(column{name: c.Name, unit: c.Unit, ucd: c.UCD, description: c.Description, declared: c.Type.Returned()}, c.Cell)
+		t.add(columnOf(c), c.Cell)
 		if c.RenamedFrom != "" {
 			renamed = append(renamed, c.RenamedFrom+" to "+c.Name)
 		}
@@ -66,32 +68,18 @@ func (t *sheetTable) addValues() {
 	if len(renamed) > 0 {
 		t.notes = append(t.notes, "renamed, because another column has the name: "+listed("value", renamed))
 	}
-	if t.sheet.HasMoreValues {
-		t.notes = append(t.notes, fmt.Sprintf("the rows have returned more than %d different names; the values with the "+
-			"other names are only in their jobs", sweeps.MaxReturned))
-	}
 }
 
 func (t *sheetTable) addState() {
-	add := func(c column, cell func(*sweeps.Row) string) {
-		c.isOurs = true
-		t.add(c, func(row int) string { return cell(t.sheet.Row(row)) })
-	}
-	add(column{name: "phase", ucd: "meta.code.status", description: "Phase of the row", declared: returned.Text},
-		func(r *sweeps.Row) string { return string(r.Phase) })
-	add(column{name: "reason", ucd: "meta.note", description: "Why the row has not completed", declared: returned.Text},
-		func(r *sweeps.Row) string { return oneLine(r.Reason) })
-	add(column{name: "job", ucd: "meta.id", description: "Job of the row", declared: returned.Text},
-		func(r *sweeps.Row) string { return r.Job })
-	add(column{
-		name: "core_seconds", unit: "s", ucd: "time.duration", description: "Cores times run time, of all attempts",
-		declared: returned.Number,
-	}, func(r *sweeps.Row) string {
-		if r.EndedUs == 0 {
-			return ""
+	for _, c := range t.sheet.StateColumns() {
+		ours, cell := columnOf(c), c.Cell
+		if ours.isOurs = true; c.Name == "reason" {
+			cell = func(row int) string { return oneLine(c.Cell(row)) }
 		}
-		return strconv.FormatFloat(math.Round(r.CoreSeconds*1e6)/1e6, 'f', -1, 64) // times are in microseconds
-	})
+		if !c.IsForConditions {
+			t.add(ours, cell)
+		}
+	}
 }
 
 func (t *sheetTable) addLinks(link func(job, result string) string) {

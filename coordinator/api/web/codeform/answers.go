@@ -27,7 +27,7 @@ import (
 //	NAME.keep            files that the form has already: a reference, or an encrypted upload
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
-//	form.do              the button, if it is not Run: search, count, or enter for the Enter key
+//	form.do              the button, if it is not Run: search, count, try, or enter for the Enter key
 //	form.user            who opened the form; empty for anonymous
 
 // answers are what a form contains, as the user entered it.

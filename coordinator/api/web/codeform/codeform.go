@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,7 +17,6 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
@@ -158,7 +156,7 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	made, err := h.Jobs.Create(f.ctx, f.user, ask)
 	if answer := httperror.Classify(err); err != nil && answer.Status != http.StatusInternalServerError {
 		c.Status(answer.Status)
-		return f.send(c, a, problemsOf(err), key)
+		return f.send(c, a, httperror.Problems(err), key)
 	}
 	if err != nil {
 		return err
@@ -198,20 +196,7 @@ func (h *Handlers) postPreview(c *fiber.Ctx) error {
 // check returns what is wrong with the answers. With complete, missing values are wrong too.
 func (f *codeForm) check(a *answers, complete bool) []definition.Problem {
 	_, err := f.Jobs.Check(f.ctx, f.user, f.published, a.request, complete)
-	return problemsOf(err)
-}
-
-// problemsOf returns the problems that an error reports. One without a name is about the whole form.
-func problemsOf(err error) []definition.Problem {
-	var invalid *jobs.InvalidError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &invalid):
-		return invalid.Problems
-	}
-	text := strings.TrimPrefix(httperror.Classify(err).Message, command.ErrInvalid.Error()+": ")
-	return []definition.Problem{{Why: text}}
+	return httperror.Problems(err)
 }
 
 // requestKey returns the idempotency key for what a form contains. If the browser sends the same form twice, both

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -177,8 +178,11 @@ type tally struct {
 	Counted  bool // else the form has a problem, or a table that is not sent yet
 	Headline string
 	Details  string
+	Estimate string // of the core time
 	Notes    []string
-	Differs  bool // the sweep with this name has other values
+	CanTry   bool   // the first row can run alone
+	TriedURL string // of the sweep, if the first row has just started
+	Differs  bool   // the sweep with this name has other values
 
 	Columns []string
 	First   [][]string // rows
@@ -210,15 +214,30 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 		return t
 	}
 	t.describe(change, append(s.notes, change.Notes...))
+	t.Estimate = f.estimate(a, t.Jobs)
 	return t
 }
 
-// sweepProblems is problemsOf for a submit under a name.
+// estimate returns the core time of some jobs from that of earlier ones, or "" if there were none.
+func (f *codeForm) estimate(a *answers, count int) string {
+	run := f.Jobs.RunStats(f.user, f.code.Name).MedianRun
+	if run == nil {
+		return ""
+	}
+	cores := state.CoresOf(jobs.Plan(f.user, f.published, a.request).Spec.Resources)
+	seconds := run.Seconds() * float64(cores) * float64(count)
+	if seconds < 1 {
+		return ""
+	}
+	return "about " + page.CoreTime(seconds)
+}
+
+// sweepProblems is httperror.Problems for a submit under a name.
 func sweepProblems(name string, err error) []definition.Problem {
 	if !ids.ValidSweepName(name) {
 		return []definition.Problem{{Name: nameField, Why: ids.SweepNameRule}}
 	}
-	problems := problemsOf(err)
+	problems := httperror.Problems(err)
 	for i, p := range problems {
 		if errors.Is(err, sweeps.ErrDiffers) {
 			why := strings.TrimPrefix(p.Why, sweeps.ErrDiffers.Error()+": ")
@@ -233,6 +252,8 @@ func sweepProblems(name string, err error) []definition.Problem {
 
 func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 	t.Jobs, t.Counted, t.Headline = change.Jobs(), true, page.Count(change.Jobs(), "job")
+	// With other fixed values, a submit of one row would replace all rows of an earlier sweep.
+	t.CanTry = t.Jobs > 1 && change.Kept == 0 && change.Again+change.Replaced <= 1
 	for _, note := range notes {
 		t.Notes = append(t.Notes, page.Sentence(note))
 	}
@@ -259,7 +280,7 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 }
 
 // postSweep starts a sweep if the user has pressed Run, and the button has named the right number of jobs. Otherwise
-// it shows the form with that number.
+// it shows the form with that number, also after it has started only the first row.
 func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 	s := f.newSubmit(a)
 	a.tally = f.count(a, s)
@@ -267,6 +288,8 @@ func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 	case len(a.tally.problems) > 0:
 		c.Status(http.StatusUnprocessableEntity)
 		return f.send(c, a, a.tally.problems, key)
+	case a.button == "try" && a.tally.CanTry:
+		s.OnlyFirst = true
 	case a.button != "":
 		return f.send(c, a, nil, key)
 	case a.tally.Jobs > 0 && a.count != strconv.Itoa(a.tally.Jobs): // no job: the form was sent twice
@@ -288,6 +311,11 @@ func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 	}
 	if err != nil {
 		return err
+	}
+	if s.OnlyFirst {
+		a.tally = f.count(a, f.newSubmit(a))
+		a.tally.TriedURL = f.path("sweeps", s.Name)
+		return f.send(c, a, nil, key)
 	}
 	return page.SeeOther(c, f.path("sweeps", s.Name))
 }

@@ -3,6 +3,7 @@ package codeform_test
 import (
 	"html"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,29 @@ func TestVary(t *testing.T) {
 	preview := b.Send(coordtest.Form(form+"/preview", "count", "3", "image.from", "upload", "image.file", "a.fits",
 		"image.file", "b.fits", "text.vary", "on", "text.list", "a, b\r\nc\r\n", "tables.file", "t.vot"))
 	coordtest.CheckHas(t, preview.Text(), "Run 4 jobs", "2 values: a, b, c")
+}
+
+func TestTryTheFirstRow(t *testing.T) {
+	b := newBrowser(t, coordtest.New(t, withEverything)).Login(coordtest.Alice)
+	fields := []string{"form.name", "scan", "count", "3", "tables.url", "https://example.org/t.vot",
+		"band.vary", "on", "band.list", "g", "band.list", "r"}
+	const button, started = "Try the first row", "The first row has started"
+	page := b.sendForm(form, nights, fields...).Text()
+	coordtest.CheckHas(t, page, button, "Run 4 jobs")
+
+	fields = append(fields, keptFiles(page)...)
+	try := func(more ...string) string {
+		return b.sendForm(form, nil, slices.Concat(fields, more, []string{"form.do", "try"})...).Text()
+	}
+	coordtest.CheckHas(t, try(), started, `href="/sweeps/scan"`, "Run 3 jobs", "Rows that stay: 1.", "Keep 2 files")
+	fields[3] = "4"
+	coordtest.CheckHas(t, try("form.replace", "on"), started, "Run 3 jobs")
+	b.started(b.sendForm(form, nil, append(fields, "form.count", "3")...), "scan", 4)
+
+	fields[3] = "5"
+	if page := try("form.replace", "on"); strings.Contains(page, started) || strings.Contains(page, button) {
+		t.Errorf("want no trial that would replace all rows:\n%s", page)
+	}
 }
 
 func TestWrongValuesOfASweep(t *testing.T) {

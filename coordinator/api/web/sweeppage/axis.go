@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"consort/coordinator/command"
+	"consort/shared/returned"
 )
 
 // axis places the values of a column between 0 and 1.
@@ -124,7 +124,7 @@ func (a *axis) evenTicks(low, high float64) (all []tick) {
 	steps := []float64{1, 2, 5, 10, 20}
 	unit := math.Pow10(magnitude(rough))
 	step := unit * steps[max(0, slices.IndexFunc(steps, func(s float64) bool { return s*unit >= rough }))]
-	if a.Type == command.Value_WHOLE {
+	if a.Type == returned.Whole {
 		step = max(step, 1)
 	}
 	size, last := magnitude(max(math.Abs(low), math.Abs(high))), magnitude(step*1.01)

@@ -3,7 +3,6 @@ package sweeppage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
-	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/setting"
@@ -102,7 +100,7 @@ func (v *sweepView) sendChange(c *fiber.Ctx, name string, typed *request.Form, r
 	}
 	p := &changePage{
 		Do: name, Title: strings.ToUpper(name[:1]) + name[1:] + " " + v.Record.Name, Name: v.Record.Name,
-		Progress: page.SweepProgress(v.Record), Action: v.below(name), Back: v.home(), Problems: problemsOf(refusal),
+		Progress: page.SweepProgress(v.Record), Action: v.below(name), Back: v.home(), Problems: problemTexts(refusal),
 		Dependents: v.neighbours(dependents), KeptUntil: v.View().Destruction,
 	}
 	for _, r := range v.Record.Sharing.Readers() {
@@ -116,13 +114,13 @@ func (v *sweepView) sendChange(c *fiber.Ctx, name string, typed *request.Form, r
 	return v.pages.Send(c, "change", page.Page{Title: p.Title, Section: "jobs", Content: p})
 }
 
-func problemsOf(err error) (all []string) {
-	if invalid, ok := errors.AsType[*jobs.InvalidError](err); ok {
-		for _, p := range invalid.Problems {
+func problemTexts(err error) (all []string) {
+	for _, p := range httperror.Problems(err) {
+		if p.Name == "" {
+			all = append(all, page.Sentence(p.Why))
+		} else {
 			all = append(all, p.Error())
 		}
-	} else if err != nil {
-		all = []string{page.Sentence(strings.TrimPrefix(httperror.Classify(err).Message, command.ErrInvalid.Error()+": "))}
 	}
 	return all
 }

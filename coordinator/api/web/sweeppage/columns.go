@@ -7,8 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/returned"
+
 	"consort/coordinator/api/page"
-	"consort/coordinator/command"
 	"consort/coordinator/sweeps"
 )
 
@@ -27,9 +28,7 @@ type column struct {
 	err       *column // has its errors; nil if none does
 }
 
-func (c *column) isNumber() bool {
-	return c.Type == command.Value_WHOLE || c.Type == command.Value_NUMBER
-}
+func (c *column) isNumber() bool { return c.Type.IsNumber() }
 
 // number returns the value of a row, or false if it has no finite number.
 func (c *column) number(row int) (float64, bool) {
@@ -63,7 +62,7 @@ func (v *sweepView) columns() (all []*column) {
 	all = slices.DeleteFunc(all, func(c *column) bool { return isError[c] })
 
 	ran := &column{id: "job.ran", group: groupJob, Column: sweeps.Column{
-		Name: "run time", Unit: "s", Type: command.Value_NUMBER, Cell: func(row int) string {
+		Name: "run time", Unit: "s", Type: returned.Number, Cell: func(row int) string {
 			if r := v.Row(row); r.StartedUs > 0 && r.EndedUs > 0 {
 				return strconv.FormatFloat(r.RanSeconds, 'f', 3, 64)
 			}
@@ -81,7 +80,7 @@ func (v *sweepView) columns() (all []*column) {
 func (c *column) showUnits() {
 	c.Unit = page.Unit(c.Unit)
 	if value := c.Cell; c.UnitOf != nil {
-		c.Type = command.Value_TEXT
+		c.Type = returned.Text
 		c.Cell = func(row int) string { return strings.TrimSpace(value(row) + " " + page.Unit(c.UnitOf(row))) }
 	}
 }

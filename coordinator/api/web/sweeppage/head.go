@@ -53,6 +53,7 @@ func (v *sweepView) head() head {
 // progress answers how far a sweep is.
 type progress struct {
 	Answer, Ended, Problem string
+	Notes                  []string
 	Segments               []segment
 }
 
@@ -82,6 +83,10 @@ func (v *sweepView) progress(view *userapi.Sweep) progress {
 		p.Answer = "No job has started yet."
 	default:
 		p.Answer = "The time left is not known yet."
+	}
+
+	for _, note := range view.Notes {
+		p.Notes = append(p.Notes, page.Sentence(note))
 	}
 
 	before := 0
@@ -122,7 +127,7 @@ func (v *sweepView) facts(view *userapi.Sweep) (*facts, error) {
 	sources, dependents, err := v.Sweeps.Chain(v.user, v.Record)
 	f := &facts{
 		Name: view.Name, Sources: v.neighbours(sources), Dependents: v.neighbours(dependents),
-		Owner: cmp.Or(view.Owner, "anonymous"), Used: coreTime(view.CoreSeconds), Created: view.Created,
+		Owner: cmp.Or(view.Owner, "anonymous"), Used: page.CoreTime(view.CoreSeconds), Created: view.Created,
 		KeptUntil: view.Destruction, Expired: v.Record.Expired,
 	}
 	for _, p := range view.Values {
@@ -147,14 +152,4 @@ func (v *sweepView) neighbours(sweeps []*state.Sweep) (all []neighbour) {
 		all = append(all, neighbour{page.SweepPath(v.root, v.user.Owner(), s), s.Name, page.SweepProgress(s)})
 	}
 	return all
-}
-
-func coreTime(seconds float64) string {
-	switch {
-	case seconds < 120:
-		return fmt.Sprintf("%.0f core seconds", seconds)
-	case seconds < 7200:
-		return fmt.Sprintf("%.0f core minutes", seconds/60)
-	}
-	return fmt.Sprintf("%.1f core hours", seconds/3600)
 }

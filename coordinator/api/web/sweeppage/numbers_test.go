@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"consort/coordinator/command"
+	"consort/shared/returned"
+
 	"consort/coordinator/sweeps"
 )
 
@@ -54,7 +55,7 @@ func TestTicksOfAnAxis(t *testing.T) {
 	} {
 		cells := strings.Fields(c.cells)
 		cell := func(row int) string { return cells[row] }
-		numbers := &column{Column: sweeps.Column{Type: command.Value_NUMBER, Cell: cell}}
+		numbers := &column{Column: sweeps.Column{Type: returned.Number, Cell: cell}}
 		var got []string
 		for _, tick := range newAxis(numbers, sample(len(cells)), c.isLog).ticks() {
 			got = append(got, tick.label)

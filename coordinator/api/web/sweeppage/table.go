@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/returned"
+
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/command"
@@ -275,7 +277,7 @@ func cellsOf(c *column, rows []int) (cells []cell, unit string) {
 		}
 		cells = append(cells, shown)
 	}
-	if c.group != groupReturned || c.Type != command.Value_NUMBER {
+	if c.group != groupReturned || c.Type != returned.Number {
 		return cells, c.Unit
 	}
 

@@ -1,0 +1,23 @@
+package httperror
+
+import (
+	"errors"
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/coordinator/jobs"
+	"consort/shared/definition"
+)
+
+// Problems returns what a form shows of an error. A problem without a name is about the whole form.
+func Problems(err error) []definition.Problem {
+	var invalid *jobs.InvalidError
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &invalid):
+		return invalid.Problems
+	}
+	text := strings.TrimPrefix(Classify(err).Message, command.ErrInvalid.Error()+": ")
+	return []definition.Problem{{Why: text}}
+}

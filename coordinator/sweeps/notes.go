@@ -1,0 +1,46 @@
+package sweeps
+
+import (
+	"fmt"
+
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/uws"
+)
+
+// Notes returns what the rows lack although they have completed.
+func (s *Sheet) Notes() (notes []string) {
+	if note := s.valuesNote(); note != "" {
+		notes = append(notes, note)
+	}
+	if s.hasMoreValues {
+		notes = append(notes, fmt.Sprintf("the rows have returned more than %d different names; the values with the "+
+			"other names are only in their jobs", maxReturned))
+	}
+	return notes
+}
+
+func (s *Sheet) describeMissingValues() string {
+	rows, first := 0, 0
+	for i := s.Len() - 1; i >= 0; i-- {
+		if r := s.Row(i); r.Phase == uws.Completed && r.Reason != "" {
+			rows, first = rows+1, i
+		}
+	}
+	if rows == 0 {
+		return ""
+	}
+	return fmt.Sprintf("values are missing in %s, such as %s: %s", count(rows, "completed row"), s.Name(first),
+		command.Clip(s.Row(first).Reason, 200))
+}
+
+// describeGrowth returns a note for each source that has rows from which the sweep takes no input.
+func (o *outline) describeGrowth(sources []*state.Sweep) (notes []string) {
+	for _, source := range sources {
+		if more := int(source.Rows) - o.sourceRows[source.Id]; more > 0 {
+			notes = append(notes, fmt.Sprintf("this sweep has no row for %s of %s; submit it again to add what is missing",
+				count(more, "row"), source.Name))
+		}
+	}
+	return notes
+}
