@@ -25,9 +25,10 @@ var (
 	previous = release{version: "v1.0.0", tags: "previous"} // knows one feature level less
 )
 
-// program returns the path of a consort whose clock can be moved.
+// program returns the path of a consort. Only with -soak can its clock be moved, because that compiles all packages
+// again.
 func (r release) program(t *testing.T) string {
-	return testenv.Build{Version: r.version, Tags: "failpoint," + r.tags, MovableClock: true}.Programs(t).Consort
+	return testenv.Build{Version: r.version, Tags: "failpoint," + r.tags, MovableClock: *soak}.Programs(t).Consort
 }
 
 // programs runs each node as a program, on a host with its own network, disk and clock. A process has only one set of
@@ -120,6 +121,9 @@ func (d *programs) cut(from, to []int) {
 func (d *programs) heal() { d.hosts.Run("heal") }
 
 func (d *programs) setClock(node int, offset time.Duration) {
+	if !*soak {
+		d.t.Fatal("the clock of a program moves only with -soak")
+	}
 	d.hosts.Run("clock", fmt.Sprint(node), fmt.Sprint(offset.Seconds()))
 }
 

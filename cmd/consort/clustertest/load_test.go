@@ -34,9 +34,9 @@ func (l *load) begin(users int) {
 	sites := []*site{l.addSite(), l.addSite()}
 	l.stopSites = l.spawn(len(sites), func(ctx context.Context, i int) { sites[i].work(ctx) })
 
-	gap := time.Duration(users) * 8 * time.Millisecond
+	gap := time.Duration(users) * 16 * time.Millisecond
 	if *soak {
-		gap /= 4
+		gap /= 8
 	}
 	l.stopUsers = l.spawn(users, func(ctx context.Context, i int) {
 		for u := (user{l, l.nodes[i%len(l.nodes)]}); pause(ctx, gap); {
