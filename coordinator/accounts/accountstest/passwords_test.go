@@ -1,4 +1,4 @@
-package accounts_test
+package accountstest
 
 import (
 	"encoding/base64"

@@ -1,4 +1,4 @@
-package attempts_test
+package attemptstest
 
 import (
 	"net/http"

@@ -1,4 +1,4 @@
-package cluster_test
+package nodestest
 
 import (
 	"net/http"

@@ -1,0 +1,2 @@
+// Package attemptstest tests package attempts in whole coordinators. It has only tests.
+package attemptstest

@@ -1,0 +1,2 @@
+// Package nodestest tests package cluster in whole coordinators. It has only tests.
+package nodestest

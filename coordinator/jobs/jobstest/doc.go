@@ -1,0 +1,2 @@
+// Package jobstest tests package jobs in whole coordinators. It has only tests.
+package jobstest
