@@ -22,10 +22,9 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
-# The race detector watches these packages only in "make soak". The first ones run whole coordinators in simulated time,
-# where the race detector of Go 1.26 can crash (golang/go#78156). The others mostly compute, or do one thing at a time.
-SIMULATED  := coordinator(/(accounts.*|cluster.*|coordtest|filestore|scheduler(/schedulertest)?|state))?
-SEQUENTIAL := coordinator/(preview|provenance.*|sweeps/export|api/(prov|web/.*))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
+# The race detector watches these packages only in "make soak"; docs/developing.md says why.
+SIMULATED  := coordinator(/(accounts/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
+SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(shell go env GOFLAGS) $(foreach p,$(NORACE),-gcflags=$(p)=-race=false)'
 
