@@ -91,6 +91,9 @@ func makePreview(in *input, rows int) (*Preview, error) {
 	case votableFile:
 		return previewTable(in.beginning(maxXML), rows), nil
 	case csvFile:
+		if table.IsMarkup(head) { // such as the error page of a failed download
+			return previewText(in)
+		}
 		return previewTable(in.beginning(maxCSV), rows), nil
 	case textFile:
 		return previewText(in)

@@ -87,6 +87,7 @@ func TestMake(t *testing.T) {
 		"declared text":      {fileOf("a", "text/plain; charset=latin1", "caf\xe9 \x00"), textOf("café ␀")},
 		"binary":             {fileOf("a", "application/octet-stream", "\x00\x01\x02"), &Preview{}},
 		"CSV by type":        {fileOf("a", "text/csv; header=present", "a,b\nx,1\n"), table},
+		"HTML named CSV":     {fileOf("a.csv", "text/csv", "<html>Not found"), textOf("<html>Not found")},
 		"CSV by name":        {fileOf("a.CSV", "", "a,b\nx,1\n"), table},
 		"packed CSV":         {fileOf("a.csv.gz", "application/gzip", compress(t, "a,b\nx,1\n")), table},
 		"huge PNG": {fileOf("a.png", "image/png", huge),

@@ -43,10 +43,11 @@ func Detect(head []byte) Format {
 	return Text
 }
 
-// isMarkup reports whether a text begins as XML, SVG or HTML. Not every "<" counts: a column can have the name <z>.
-func isMarkup(head string) bool {
-	root := strings.ToLower(RootElement(head))
-	return root == "svg" || root == "html" || strings.HasPrefix(head, "<?xml")
+// IsMarkup reports whether a file begins as XML, SVG or HTML. Not every "<" counts: a column can have the name <z>.
+func IsMarkup(head []byte) bool {
+	text := usertext.Decode(head)
+	root := strings.ToLower(RootElement(text))
+	return root == "svg" || root == "html" || strings.HasPrefix(text, "<?xml")
 }
 
 // IsText reports whether text has none of the control characters of binary files. Those with which logs set colours and

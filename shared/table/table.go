@@ -11,8 +11,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-
-	"consort/shared/usertext"
 )
 
 var (
@@ -111,7 +109,7 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 	case VOTable:
 		r.source = &votableFile{in: in}
 	case Text, ECSV:
-		if isMarkup(usertext.Decode(head)) {
+		if IsMarkup(head) {
 			return nil, ErrFormat
 		}
 		r.source = &textFile{lines: NewLines(in), options: o}
