@@ -7,9 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/shared/returned"
-
 	"consort/shared/definition"
+	"consort/shared/returned"
 	"consort/shared/setting"
 )
 
@@ -73,7 +72,7 @@ func (s *Sheet) StateColumns() []Column {
 	seconds.Type, seconds.Unit = returned.Number, "s"
 	return []Column{
 		text("phase", "meta.code.status", "Phase of the row", func(r *Row) string { return string(r.Phase) }),
-		text("reason", "meta.note", "Why the row has not completed, or lacks values",
+		text("reason", "meta.note", "Why the row has not completed, or notes on its values",
 			func(r *Row) string { return r.Reason }),
 		failure,
 		text("job", "meta.id", "Job of the row", func(r *Row) string { return r.Job }),

@@ -8,7 +8,7 @@ import (
 	"consort/shared/uws"
 )
 
-// Notes returns what the rows lack although they have completed.
+// Notes reports returned values that are missing or doubtful.
 func (s *Sheet) Notes() (notes []string) {
 	if note := s.valuesNote(); note != "" {
 		notes = append(notes, note)
@@ -20,7 +20,7 @@ func (s *Sheet) Notes() (notes []string) {
 	return notes
 }
 
-func (s *Sheet) describeMissingValues() string {
+func (s *Sheet) describeValueNotes() string {
 	rows, first := 0, 0
 	for i := s.Len() - 1; i >= 0; i-- {
 		if r := s.Row(i); r.Phase == uws.Completed && r.Reason != "" {
@@ -30,7 +30,7 @@ func (s *Sheet) describeMissingValues() string {
 	if rows == 0 {
 		return ""
 	}
-	return fmt.Sprintf("values are missing in %s, such as %s: %s", count(rows, "completed row"), s.Name(first),
+	return fmt.Sprintf("there are notes on the values of %s, such as %s: %s", count(rows, "completed row"), s.Name(first),
 		command.Clip(s.Row(first).Reason, 200))
 }
 

@@ -5,10 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"consort/shared/returned"
-
 	"consort/coordinator/command"
 	"consort/shared/definition"
+	"consort/shared/returned"
 	"consort/shared/value"
 )
 

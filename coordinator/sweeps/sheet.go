@@ -36,7 +36,7 @@ type Row struct {
 	Phase uws.Phase // QUEUED without a job; ERROR also at the run limit; never ARCHIVED
 
 	// These are as they were when the row got its phase.
-	Reason      string // why it has not completed, or why it lacks values
+	Reason      string // why it has not completed, or the notes on its values
 	Class       string
 	Site        string
 	StartedUs   int64
@@ -84,7 +84,7 @@ func (s *Sheet) refreshed(v *state.View, o *outline) (*Sheet, error) {
 		return nil, err
 	}
 	next.failures, next.secondsPerRow = sync.OnceValue(next.groupFailures), sync.OnceValue(next.measurePace)
-	next.valuesNote = sync.OnceValue(next.describeMissingValues)
+	next.valuesNote = sync.OnceValue(next.describeValueNotes)
 	return next, next.readDestruction(v)
 }
 

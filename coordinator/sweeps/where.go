@@ -8,10 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/shared/returned"
-
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/returned"
 	"consort/shared/usertext"
 	"consort/shared/uws"
 	"consort/shared/value"

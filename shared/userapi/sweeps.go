@@ -21,7 +21,7 @@ type SubmitSweep struct {
 	Replace bool `json:"replace,omitempty"` // rows that differ from those of the sweep run again
 	Reuse   bool `json:"reuse,omitempty"`   // jobs get the results of earlier ones that did the same
 	DryRun  bool `json:"dryRun,omitempty"`  // only check and count; files need not be uploaded
-	// OnlyFirst leaves out all rows but the first, to try it. It keeps its name, so a later submit of all keeps its job.
+	// OnlyFirst leaves out all rows but the first. A later submit of all rows keeps the job of that row.
 	OnlyFirst bool `json:"onlyFirst,omitempty"`
 
 	// Key is sent as KeyHeader. With the key of the sweep's last change, a request changes nothing, not even failed rows.
@@ -116,7 +116,7 @@ type Sweep struct {
 	Destruction time.Time      `json:"destruction,omitzero"`  // when the next files of its jobs are deleted
 	Failures    []SweepFailure `json:"failures,omitempty"`    // the largest groups first
 	Sources     []string       `json:"sources,omitempty"`     // names of the sweeps from which rows take inputs
-	Notes       []string       `json:"notes,omitempty"`       // what its table lacks although no row has failed
+	Notes       []string       `json:"notes,omitempty"`       // on returned values, and on sources that have grown
 	Users       []string       `json:"users,omitempty"`       // who else can read it; only for its owner
 	Groups      []string       `json:"groups,omitempty"`
 }

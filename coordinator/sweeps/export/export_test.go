@@ -123,7 +123,7 @@ func TestValuesThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	s := runSweep(t, row{"a", "1", `{"n": 1}`, nil}, row{"b", "2", `{"n": `, nil}, row{"c", "3", `{`, nil})
 
-	const note = "values are missing in 2 completed rows, such as b: "
+	const note = "notes on the values of 2 completed rows, such as b: "
 	s.wantNotes(s.get(http.StatusOK, "table"), note)
 	s.WantWords(s.Want(http.StatusOK, s.GetAs(coordtest.Alice, "/api/v1/sweeps/scan")).Text(), note)
 	if got := s.get(http.StatusOK, "table?where=reason!=").Text(); strings.Count(got, ",COMPLETED,") != 2 {

@@ -180,7 +180,7 @@ type tally struct {
 	Details  string
 	Estimate string // of the core time
 	Notes    []string
-	CanTry   bool   // the first row can run alone
+	CanTry   bool   // the sweep is new, or has only the row of a trial
 	TriedURL string // of the sweep, if the first row has just started
 	Differs  bool   // the sweep with this name has other values
 
@@ -218,10 +218,12 @@ func (f *codeForm) count(a *answers, s *submit) *tally {
 	return t
 }
 
-// estimate returns the core time of some jobs from that of earlier ones, or "" if there were none.
+// estimate returns the core time of some jobs from that of earlier ones, or "" if there were none, or if rows
+// have resources of their own.
 func (f *codeForm) estimate(a *answers, count int) string {
 	run := f.Jobs.RunStats(f.user, f.code.Name).MedianRun
-	if run == nil {
+	isInTable := func(kind definition.ResourceKind) bool { return a.table.column(kind.Field()) >= 0 }
+	if run == nil || slices.ContainsFunc(definition.ResourceKinds[:], isInTable) {
 		return ""
 	}
 	cores := state.CoresOf(jobs.Plan(f.user, f.published, a.request).Spec.Resources)
@@ -252,7 +254,6 @@ func sweepProblems(name string, err error) []definition.Problem {
 
 func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 	t.Jobs, t.Counted, t.Headline = change.Jobs(), true, page.Count(change.Jobs(), "job")
-	// With other fixed values, a submit of one row would replace all rows of an earlier sweep.
 	t.CanTry = t.Jobs > 1 && change.Kept == 0 && change.Again+change.Replaced <= 1
 	for _, note := range notes {
 		t.Notes = append(t.Notes, page.Sentence(note))
@@ -279,6 +280,14 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 	}
 }
 
+// startsOneJob is false if a submit of one row starts none, or replaces other rows because of its fixed values.
+func (f *codeForm) startsOneJob(s *submit) bool {
+	trial := s.SubmitSweep
+	trial.DryRun = true
+	change, err := f.Sweeps.Submit(f.ctx, f.user, trial)
+	return err == nil && change.Jobs() == 1
+}
+
 // postSweep starts a sweep if the user has pressed Run, and the button has named the right number of jobs. Otherwise
 // it shows the form with that number, also after it has started only the first row.
 func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
@@ -288,8 +297,11 @@ func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 	case len(a.tally.problems) > 0:
 		c.Status(http.StatusUnprocessableEntity)
 		return f.send(c, a, a.tally.problems, key)
-	case a.button == "try" && a.tally.CanTry:
-		s.OnlyFirst = true
+	case a.button == "try":
+		if s.OnlyFirst = true; !f.startsOneJob(s) {
+			a.tally.Notes = append(a.tally.Notes, "Nothing has started: a sweep has this name already. Choose another one.")
+			return f.send(c, a, nil, key)
+		}
 	case a.button != "":
 		return f.send(c, a, nil, key)
 	case a.tally.Jobs > 0 && a.count != strconv.Itoa(a.tally.Jobs): // no job: the form was sent twice

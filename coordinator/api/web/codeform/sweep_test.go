@@ -83,7 +83,7 @@ func TestTryTheFirstRow(t *testing.T) {
 	b.started(b.sendForm(form, nil, append(fields, "form.count", "3")...), "scan", 4)
 
 	fields[3] = "5"
-	if page := try("form.replace", "on"); strings.Contains(page, started) || strings.Contains(page, button) {
+	if page := try("form.replace", "on"); !strings.Contains(page, "Nothing has started") || strings.Contains(page, button) {
 		t.Errorf("want no trial that would replace all rows:\n%s", page)
 	}
 }

@@ -7,10 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/shared/returned"
-
 	"consort/coordinator/api/page"
 	"consort/coordinator/sweeps"
+	"consort/shared/returned"
 )
 
 // The groups of columns, in their order.

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"consort/shared/returned"
-
 	"consort/coordinator/sweeps"
+	"consort/shared/returned"
 )
 
 func TestNumbersOfAColumn(t *testing.T) {

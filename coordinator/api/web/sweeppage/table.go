@@ -11,13 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"consort/shared/returned"
-
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/command"
 	"consort/coordinator/sweeps"
 	"consort/shared/definition"
+	"consort/shared/returned"
 	"consort/shared/uws"
 )
 
