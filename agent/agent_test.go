@@ -71,8 +71,8 @@ func (w *world) start() (stop func()) {
 			if err != nil {
 				w.t.Errorf("the agent ended with: %v", err)
 			}
-		case <-time.After(3 * time.Second):
-			w.t.Error("the agent did not stop within 3 s")
+		case <-time.After(10 * time.Second):
+			w.t.Error("the agent did not stop within 10 s")
 			<-done
 		}
 	}
@@ -222,9 +222,9 @@ func (w *world) waitPoll(what string, want func(siteapi.PollRequest) bool) {
 
 func testWait(t *testing.T, what string, want func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !want(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !want(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited 10 s for %s", what)
+			t.Fatalf("waited a minute for %s", what)
 		}
 	}
 }

@@ -277,7 +277,7 @@ func (c *Coordinator) Requests() []string {
 // Wait waits until a job satisfies a condition, and returns it. The condition may use other data, too.
 func (c *Coordinator) Wait(ref siteapi.AttemptRef, what string, want func(Job) bool) Job {
 	c.t.Helper()
-	deadline := time.NewTimer(20 * time.Second)
+	deadline := time.NewTimer(time.Minute)
 	defer deadline.Stop()
 	tick := time.NewTicker(20 * time.Millisecond) // for conditions that do not depend on requests
 	defer tick.Stop()

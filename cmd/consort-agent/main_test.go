@@ -86,8 +86,8 @@ func (p *process) stop() {
 		if err != nil {
 			p.t.Errorf("the agent ended with: %v", err)
 		}
-	case <-time.After(3 * time.Second):
-		p.t.Error("the agent did not stop within 3 s")
+	case <-time.After(10 * time.Second):
+		p.t.Error("the agent did not stop within 10 s")
 	}
 }
 

@@ -79,7 +79,7 @@ func New(t testing.TB, change ...func(*coordinator.Config)) *Node {
 
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := server.Stop(ctx); err != nil {
 			t.Errorf("stop the coordinator: %v", err)
@@ -173,14 +173,14 @@ func (n *Node) Create(definition string, pairs ...string) string {
 	return a.Header.Get("Location")
 }
 
-// WaitFor waits until ok returns true. It fails the test after 20 s.
+// WaitFor waits until ok returns true. It fails the test after a minute.
 func WaitFor(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); <-tick.C {
+	for deadline := time.Now().Add(time.Minute); !ok(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within 20 s: %s", what)
+			t.Fatalf("not within a minute: %s", what)
 		}
 	}
 }

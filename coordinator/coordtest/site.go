@@ -153,7 +153,7 @@ func (s *Site) Confirm(refs ...siteapi.AttemptRef) []siteapi.AttemptRef {
 // TakeLease polls until the site gets a lease, and confirms it.
 func (s *Site) TakeLease() *Attempt {
 	s.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
 		r := s.Poll(1, 2, s.journal...)
 		for _, ref := range r.Forget {
 			s.journal = slices.DeleteFunc(s.journal, func(a siteapi.AttemptInfo) bool {

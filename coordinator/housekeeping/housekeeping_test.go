@@ -28,7 +28,7 @@ func TestDestruction(t *testing.T) {
 	if !w.OnDisk("to be destroyed") {
 		t.Fatal("the result is not in the store")
 	}
-	w.Post(job+"/destruction", "DESTRUCTION", time.Now().Add(50*time.Millisecond).UTC().Format(time.RFC3339Nano))
+	w.Expire(job)
 	w.WaitPhase(job, "ARCHIVED")
 	if a := w.Get(job + "/results/answer"); a.Status != http.StatusNotFound {
 		t.Errorf("%d", a.Status)
@@ -109,9 +109,7 @@ func TestProvenanceOutlivesFiles(t *testing.T) {
 	w := coordtest.NewWorld(t)
 	job := w.Run("trial")
 	w.Site.Complete(job)
-	if a := w.Post(job+"/destruction", "DESTRUCTION", time.Now().Add(300*time.Millisecond).UTC().Format(time.RFC3339Nano)); a.Status != 303 {
-		t.Fatal(a.Text())
-	}
+	w.Expire(job)
 	w.WaitPhase(job, "ARCHIVED")
 	a := w.Get(job + "/provjson")
 	if _, err := prov.ReadJSON(bytes.NewReader(a.Body), prov.DefaultLimits()); err != nil {

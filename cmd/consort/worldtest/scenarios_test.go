@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/coordinator/coordtest"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -259,7 +260,7 @@ func destruction(u *user) {
 	u.wait(ref, uws.Completed)
 	answer := u.job(ref).Results[0].URL
 	u.mustGet(answer)
-	u.post(jobPath(ref, "/destruction"), "DESTRUCTION", uws.FormatTime(time.Now().Add(time.Second)))
+	coordtest.Soon(u, func(at string) (int, string) { return u.tryPost(jobPath(ref, "/destruction"), "DESTRUCTION", at) })
 	u.waitForPhase(ref, uws.Archived)
 	if status, _ := u.get(answer); status < 400 || status >= 500 {
 		u.Errorf("a result of the archived job: %d", status)

@@ -376,6 +376,13 @@ func newKey() string { return ids.NewKey() }
 // post sends a form with names and values. The server must accept it.
 func (u *user) post(path string, pairs ...string) {
 	u.Helper()
+	if status, body := u.tryPost(path, pairs...); status >= 400 {
+		u.Fatalf("POST %s: %d %s", path, status, body)
+	}
+}
+
+func (u *user) tryPost(path string, pairs ...string) (status int, body string) {
+	u.Helper()
 	values := url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {
 		values.Add(pair[0], pair[1])
@@ -393,9 +400,8 @@ func (u *user) post(path string, pairs ...string) {
 		u.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if body, _ := io.ReadAll(resp.Body); resp.StatusCode >= 400 {
-		u.Fatalf("POST %s: %d %s", path, resp.StatusCode, body)
-	}
+	text, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text)
 }
 
 // appendOnlyFolders contain deleted values, also secrets, until they are compacted. So only their owner may read them.

@@ -179,10 +179,7 @@ func TestProvenance(t *testing.T) {
 func TestDestruction(t *testing.T) {
 	w := newWorld(t)
 	job := w.complete()
-	w.status(
-		303,
-		w.Post(job+"/destruction", "DESTRUCTION", time.Now().Add(200*time.Millisecond).UTC().Format(time.RFC3339Nano)),
-	)
+	w.Expire(job)
 	coordtest.WaitFor(t, "the job is archived", func() bool { return w.Get(job+"/phase").Text() == "ARCHIVED" })
 	j := w.job(job)
 	for _, r := range j.Results {

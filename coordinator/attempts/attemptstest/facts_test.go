@@ -41,10 +41,7 @@ func TestLongFacts(t *testing.T) {
 		}
 		if end == "archive" {
 			a.Fail("user", "no", siteapi.Facts{})
-			n.Post(
-				job+"/destruction", "DESTRUCTION",
-				time.Now().Add(200*time.Millisecond).UTC().Format(time.RFC3339Nano),
-			)
+			n.Expire(job)
 			coordtest.WaitFor(t, "the job is archived", func() bool { return n.Get(job+"/phase").Text() == "ARCHIVED" })
 			continue
 		}

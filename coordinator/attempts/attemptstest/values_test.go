@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"testing"
-	"time"
 
 	"consort/coordinator/coordtest"
 )
@@ -32,7 +31,7 @@ func TestValuesStayWithTheJob(t *testing.T) {
 	w.wantValues(reused, want)
 	w.WantWords(w.snapshot(reused), `\"bins\" is left out`, `"reusedFrom"`)
 
-	w.Post(job+"/destruction", "DESTRUCTION", time.Now().Add(50*time.Millisecond).UTC().Format(time.RFC3339Nano))
+	w.Expire(job)
 	w.WaitPhase(job, "ARCHIVED")
 	w.wantValues(job, want)
 	w.WantWords(w.Want(http.StatusOK, w.Get("/jobs/"+coordtest.JobID(job))).Text(),

@@ -374,15 +374,17 @@ func TestRepeatedCreate(t *testing.T) {
 		r.Header = http.Header{"Idempotency-Key": {key}}
 		return w.Do(r)
 	}
-	soon := uws.FormatTime(time.Now().Add(1200 * time.Millisecond))
+	first := map[string]string{}
+	soon := coordtest.Soon(t, func(at string) (int, string) {
+		a := send("date", "DESTRUCTION", at)
+		first["date"] = a.Header.Get("Location")
+		return a.Status, a.Text()
+	})
 	requests := map[string][]string{
 		"input": {"data", "consort:" + coordtest.JobID(source) + "/answer"},
 		"date":  {"DESTRUCTION", soon},
 	}
-	first := map[string]string{}
-	for key, pairs := range requests {
-		first[key] = w.Want(303, send(key, pairs...)).Header.Get("Location")
-	}
+	first["input"] = w.Want(303, send("input", requests["input"]...)).Header.Get("Location")
 	w.Do(coordtest.Request{Method: "DELETE", Path: source})
 	coordtest.WaitFor(t, "the date passes", func() bool { return soon < uws.FormatTime(time.Now()) })
 	for key, pairs := range requests {

@@ -107,7 +107,7 @@ func TestJobDocuments(t *testing.T) {
 	n.Post(aborted+"/phase", "PHASE", "ABORT")
 	checkStatements(t, readDocument(t, n, aborted), aborted, `ABORTED`, `job:JOB.a1`)
 
-	n.Post(source+"/destruction", "DESTRUCTION", time.Now().Add(200*time.Millisecond).UTC().Format(time.RFC3339Nano))
+	n.Expire(source)
 	coordtest.WaitFor(t, "the job is archived", func() bool { return n.View(source).Phase == "ARCHIVED" })
 	checkStatements(t, readDocument(t, n, source), source, `ARCHIVED`, coordtest.MainOutput("main").SHA256(), `4711`)
 	checkStatements(t, readDocument(t, n, user), user, `ent:`+coordtest.JobID(source)+`.r.side`)
