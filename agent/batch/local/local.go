@@ -11,7 +11,7 @@
 //   - watch.go: follow a job to its end, and find running jobs after a restart
 //   - terminate.go: end all processes of a job
 //   - state.go: the state file
-//   - sandbox.go, protected.go, confine.go: what a job can access
+//   - sandbox.go, protected.go, confine.go: what a job can access; sandboxstart.go: a sandbox that fails
 //   - process.go, proc.go, memory.go: processes of the machine
 package local
 

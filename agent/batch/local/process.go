@@ -48,15 +48,19 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 
 	pidfd := -1
 	fd := null.Fd()
-	fork := syscall.ForkExec
+	fork, stderr := syscall.ForkExec, fd
 	if box != nil {
 		fork = forkConfined
+		if log := createSandboxLog(spec); log != nil {
+			defer log.Close()
+			stderr = log.Fd()
+		}
 	}
 
 	pid, err := fork(argv[0], argv, &syscall.ProcAttr{
 		Dir:   spec.Dir,
 		Env:   append(markers(spec), "PATH=/usr/bin:/bin"),
-		Files: []uintptr{fd, fd, fd},
+		Files: []uintptr{fd, fd, stderr},
 		Sys:   &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
 	})
 	if err != nil {

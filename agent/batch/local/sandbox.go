@@ -36,7 +36,7 @@ func (s *Sandbox) Exposed() []string { return s.exposed }
 const bwrap = "bwrap"
 
 // probeTimeout limits the check whether the sandbox works.
-const probeTimeout = 10 * time.Second
+const probeTimeout = time.Minute
 
 // NewSandbox returns a sandbox after a check that it works, or the reason why there is none.
 func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
@@ -228,6 +228,9 @@ done`
 		append(slices.Clone(protected.Secrets), protected.ReadOnly...)...)
 	argv := s.command(nil, "", nil, append([]string{shell, "-c", script, shell}, files...)...)
 	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
+	for try := 1; try < sandboxTries && err != nil && isSandboxError(out); try++ {
+		out, err = exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
+	}
 	if err != nil {
 		return fmt.Errorf("bubblewrap does not work here: %w: %.300q", err, strings.TrimSpace(string(out)))
 	}

@@ -43,6 +43,8 @@ type jobState struct {
 type job struct {
 	jobState
 	cancelled chan struct{} // closed when Cancel becomes true
+
+	failedSandboxes int // since this agent started
 }
 
 func newJob(r jobState) *job {

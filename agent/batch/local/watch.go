@@ -100,11 +100,15 @@ func (s *System) finish(j *job, p *process) {
 
 	usage, status := p.reap()
 
-	s.strays.add(markOf(j.Spec))
 	s.mu.Lock()
-	r := j.jobState
+	r, again := j.jobState, s.triesSandboxAgain(j)
 	s.mu.Unlock()
+	if again {
+		s.start(j)
+		return
+	}
 
+	s.strays.add(markOf(j.Spec))
 	a := accountingOf(&r, s.boot)
 	a.MaxRSSBytes = p.peak(usage)
 	if a.Cause == batch.Unknown {
@@ -158,6 +162,8 @@ func accountingOf(r *jobState, boot string) batch.Record {
 		a.Reason = err.Error()
 	case r.Boot != boot:
 		a.Cause, a.Reason = batch.NodeFailed, "the machine was restarted while the job ran"
+	case sandboxError(r.Spec) != "":
+		a.Reason = "the sandbox did not start: " + sandboxError(r.Spec)
 	default:
 		a.Reason = "the wrapper ended without writing an exit file"
 	}
@@ -200,7 +206,7 @@ func (s *System) recoverJobs() {
 // recoverStarted continues a job that may have been started.
 func (s *System) recoverStarted(j *job) {
 	p, wasStarted := s.findWrapper(j)
-	if p == nil && !wasStarted && j.Boot == s.boot && !j.Cancel {
+	if p == nil && (!wasStarted && j.Boot == s.boot && !j.Cancel || s.triesSandboxAgain(j)) {
 		j.Phase = queued
 		s.queue = append(s.queue, j)
 		return
