@@ -91,7 +91,8 @@ type Account struct {
 	CoreSeconds         int64 // of the last weeks; see state.Usage
 }
 
-// Account returns the account of a user; an empty name is anonymous. Users can read their own one.
+// Account returns the account of a user; an empty name is anonymous. Users can read their own one; with a
+// token that is limited to codes, only its name and limits.
 func (s *Service) Account(ctx context.Context, p auth.Principal, name string) (*Account, error) {
 	if name != p.Owner() {
 		if err := s.cfg.Guard.Allow(p, auth.ReadAccounts, auth.Cluster); err != nil {
@@ -104,6 +105,9 @@ func (s *Service) Account(ctx context.Context, p auth.Principal, name string) (*
 	a := &Account{User: s.cfg.Accounts.User(name)}
 	if name != "" && a.User == nil {
 		return nil, fmt.Errorf("%w: there is no user %.150q", command.ErrNotFound, name)
+	}
+	if a.User != nil && s.cfg.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster) != nil {
+		a.User = &state.User{Name: name}
 	}
 	a.MaxJobs, a.MaxBytes = s.cfg.Accounts.Limits(name)
 	err := s.cfg.State.View(func(v *state.View) error {
@@ -237,6 +241,10 @@ type NewToken struct {
 	OrEarlier bool
 	// SHA256 is the hash of a token that a program has made. Default: a new token.
 	SHA256 []byte
+	// Application makes it the token of an application instead of User, for these Codes. It does not end with the
+	// caller's token, because a portal must not stop when an operator logs out.
+	Application string
+	Codes       []string
 }
 
 // Tokens returns the tokens of a user, also ended ones. Without a name it returns those of all users.
@@ -255,7 +263,14 @@ func (s *Service) Tokens(ctx context.Context, p auth.Principal, user string) ([]
 // AddToken adds a token and returns it with its record. Only its hash is stored. If there was a token with r.SHA256, it
 // returns the record of that one.
 func (s *Service) AddToken(ctx context.Context, p auth.Principal, r NewToken) (string, *state.Token, error) {
+	with := s.accessToken(p)
+	if r.Application != "" {
+		r.User, with = state.ApplicationPrefix+r.Application, ""
+	}
 	if err := s.cfg.Guard.Allow(p, auth.ManageTokens, auth.User(r.User)); err != nil {
+		return "", nil, err
+	}
+	if err := checkApplication(r); err != nil {
 		return "", nil, err
 	}
 	token := ""
@@ -264,7 +279,6 @@ func (s *Service) AddToken(ctx context.Context, p auth.Principal, r NewToken) (s
 		sum := sha256.Sum256([]byte(token))
 		r.SHA256 = sum[:]
 	}
-	with := s.accessToken(p)
 	if end := s.cfg.Accounts.Token(with).GetExpiresUs(); end > 0 && (r.Expires.IsZero() || r.Expires.UnixMicro() > end) {
 		if !r.OrEarlier {
 			return "", nil, fmt.Errorf("%w: a new token must not be valid for longer than the one you use, which ends at %s",
@@ -273,7 +287,7 @@ func (s *Service) AddToken(ctx context.Context, p auth.Principal, r NewToken) (s
 		r.Expires = time.UnixMicro(end)
 	}
 	body := &command.AddToken{
-		Id: newTokenID(), User: r.User, Name: r.Name, Sha256: r.SHA256, Scope: r.Scope, CreatedWith: with,
+		Id: newTokenID(), User: r.User, Name: r.Name, Sha256: r.SHA256, Scope: r.Scope, CreatedWith: with, Codes: r.Codes,
 	}
 	if !r.Expires.IsZero() {
 		if !r.Expires.After(s.cfg.WallClock()) {

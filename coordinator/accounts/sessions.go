@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"time"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -19,7 +20,7 @@ func (s *Service) NewSession(ctx context.Context, user, method, client string) (
 	if u := s.cfg.Accounts.User(user); u == nil || u.Disabled {
 		return "", fmt.Errorf("%w: the account does not exist or is disabled", auth.ErrBadCredentials)
 	}
-	return s.startSession(ctx, &command.StartSession{User: user, Method: method, Client: client})
+	return s.startSession(ctx, &command.StartSession{User: user, Method: method, Client: client}, auth.SessionLife)
 }
 
 // LoginByPassword starts a session. Its errors are those of Guard.CheckPassword.
@@ -43,7 +44,7 @@ func (s *Service) LoginByToken(ctx context.Context, token, client string) (strin
 	}
 	return s.startSession(ctx, &command.StartSession{
 		User: p.Name, Method: state.LoginByToken, Client: client, Token: p.Token,
-	})
+	}, auth.SessionLife)
 }
 
 // RecordResult records a login that returned err. Errors that are not about the credentials are not recorded.
@@ -56,10 +57,10 @@ func (s *Service) RecordResult(ctx context.Context, l Login, err error) {
 }
 
 // startSession completes and proposes c, and returns the session.
-func (s *Service) startSession(ctx context.Context, c *command.StartSession) (string, error) {
+func (s *Service) startSession(ctx context.Context, c *command.StartSession, life time.Duration) (string, error) {
 	session := rand.Text()
 	sum := sha256.Sum256([]byte(session))
-	c.Id, c.Sha256, c.ExpiresUs = newTokenID(), sum[:], s.cfg.WallClock().Add(auth.SessionLife).UnixMicro()
+	c.Id, c.Sha256, c.ExpiresUs = newTokenID(), sum[:], s.cfg.WallClock().Add(life).UnixMicro()
 	if err := s.propose(ctx, auth.Principal{Name: c.User, Client: c.Client}, c); err != nil {
 		return "", fmt.Errorf("start a session: %w", err)
 	}

@@ -24,7 +24,7 @@ func (s *Service) Usage(ctx context.Context, p auth.Principal, name string) (*Us
 		if err := s.cfg.Guard.Allow(p, auth.ListAllJobs, auth.Cluster); err != nil {
 			return nil, err
 		}
-	} else if err := s.cfg.Guard.Allow(p, auth.ListJobs, auth.Cluster); err != nil {
+	} else if err := s.cfg.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster); err != nil {
 		return nil, err
 	}
 	account, err := s.Account(ctx, p, name)

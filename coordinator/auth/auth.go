@@ -130,7 +130,8 @@ func (g *Guard) CanLogin() bool { return g.accounts.HasUsers() }
 //
 //	Bearer <token>
 //	Basic with the name of the user, and the password or a token
-//	Basic without user and password, as uws-validator sends it: anonymous
+//	Basic with any name, and the token of an application: the user NAME@application, who may not exist yet
+//	Basic without user and password (uws-validator), or with anonymous:anonymous (clients of OPUS): anonymous
 //	empty: anonymous
 func (g *Guard) Authenticate(ctx context.Context, authorization, client string, now time.Time) (Principal, error) {
 	scheme, rest, _ := strings.Cut(authorization, " ")
@@ -145,15 +146,21 @@ func (g *Guard) Authenticate(ctx context.Context, authorization, client string, 
 		if !ok {
 			return Principal{}, ErrBadCredentials
 		}
-		if user == "" && password == "" {
-			return g.anonymous(), nil
-		}
-		if token := g.findToken(password); token != nil && (user == "" || user == token.User) {
-			return g.principalOf(token, now)
-		}
-		return g.CheckPassword(ctx, user, password, client, now)
+		return g.checkBasic(ctx, user, password, client, now)
 	}
 	return Principal{}, ErrBadCredentials
+}
+
+func (g *Guard) checkBasic(ctx context.Context, user, password, client string, now time.Time) (Principal, error) {
+	switch token := g.findToken(password); {
+	case user == password && (user == "" || user == "anonymous"):
+		return g.anonymous(), nil
+	case token.Application() != "":
+		return g.applicationUser(token, user, now)
+	case token != nil && (user == "" || user == token.User):
+		return g.principalOf(token, now)
+	}
+	return g.CheckPassword(ctx, user, password, client, now)
 }
 
 // AuthenticateDoubtful is Authenticate for a header that may be meant for a proxy. Its wrong passwords have a counter
@@ -224,14 +231,27 @@ func (g *Guard) findToken(token string) *state.Token {
 // principalOf returns the user of a token that is valid now. The reason of a refusal is only for those who have the
 // token.
 func (g *Guard) principalOf(t *state.Token, now time.Time) (Principal, error) {
-	user := g.accounts.User(t.User)
-	switch {
-	case g.accounts.IsRevoked(t):
-		return Principal{}, fmt.Errorf("%w: it was revoked, or the token with which it was created", ErrBadCredentials)
-	case t.ExpiresUs > 0 && now.UnixMicro() >= t.ExpiresUs:
-		return Principal{}, fmt.Errorf("%w: it has expired", ErrBadCredentials)
+	if err := g.checkValid(t, now); err != nil {
+		return Principal{}, err
+	}
+	switch user := g.accounts.User(t.User); {
+	case t.Application() != "":
+		return Principal{}, errNeedsUser
 	case user == nil || user.Disabled:
-		return Principal{}, fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
+		return Principal{}, errDisabled
 	}
 	return Principal{Name: t.User, Token: t.Id}, nil
+}
+
+var errDisabled = fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
+
+// checkValid returns why a token has ended, or nil.
+func (g *Guard) checkValid(t *state.Token, now time.Time) error {
+	switch {
+	case g.accounts.IsRevoked(t):
+		return fmt.Errorf("%w: it was revoked, or the token with which it was created", ErrBadCredentials)
+	case t.ExpiresUs > 0 && now.UnixMicro() >= t.ExpiresUs:
+		return fmt.Errorf("%w: it has expired", ErrBadCredentials)
+	}
+	return nil
 }

@@ -73,7 +73,7 @@ func (g *Guard) CheckPassword(ctx context.Context, name, password, client string
 		return Principal{}, err
 	}
 	if user.Disabled {
-		return Principal{}, fmt.Errorf("%w: the account is disabled", ErrBadCredentials)
+		return Principal{}, errDisabled
 	}
 	return Principal{Name: name}, nil
 }

@@ -34,6 +34,7 @@ const (
 	ReadSites                      // Cluster
 	ManageSite                     // Site: add, revoke or drain it, give it a new key, choose who may use it
 	UseSite                        // Site: whether jobs of the principal may run there
+	ReadOwnAccount                 // Cluster: the own address, roles and groups, and the jobs that use the most space
 	ReadAccounts                   // Cluster: users, groups and access rules
 	ManageAccounts                 // Cluster
 	ReadAudit                      // Cluster: the whole audit log; User: the user's logins
@@ -49,11 +50,11 @@ const (
 var scopes = map[string][]Action{
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts,
+		ReadCluster, ReadDrafts, ReadOwnAccount,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts, CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -61,6 +62,7 @@ var scopes = map[string][]Action{
 type Object struct {
 	kind    objectKind
 	name    string         // of the owner, definition, site or user
+	code    string         // the definition of a job
 	gone    bool           // a deleted job
 	sharing *state.Sharing // of a job; may be nil
 }
@@ -80,12 +82,12 @@ var Cluster Object
 
 // Job returns a job as an object. A deleted job has no owner any more.
 func Job(j *state.Job) Object {
-	return Object{kind: jobObject, name: j.Owner, gone: j.Deleted, sharing: j.Sharing}
+	return Object{kind: jobObject, name: j.Owner, code: j.Definition, gone: j.Deleted, sharing: j.Sharing}
 }
 
 // Sweep returns a sweep as an object. The actions for jobs apply to it.
 func Sweep(s *state.Sweep) Object {
-	return Object{kind: jobObject, name: s.Owner, gone: s.Deleted, sharing: s.Sharing}
+	return Object{kind: jobObject, name: s.Owner, code: s.Definition, gone: s.Deleted, sharing: s.Sharing}
 }
 
 // Definition returns a definition as an object. The name is not an alias.
@@ -103,7 +105,7 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}
-	if p.Unrestricted || g.isInScope(p, a) && g.hasRight(p, a, o) {
+	if p.Unrestricted || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
 		return nil
 	}
 	if p.Anonymous {
@@ -137,7 +139,7 @@ func (g *Guard) Stops(p Principal, level uint32) bool {
 
 // isInScope reports whether the token of the request can be used for an action. It cannot after it was revoked, also in
 // requests that began before.
-func (g *Guard) isInScope(p Principal, a Action) bool {
+func (g *Guard) isInScope(p Principal, a Action, o Object) bool {
 	if p.SessionEnded {
 		return slices.Contains(scopes[state.ScopeRead], a)
 	}
@@ -149,8 +151,25 @@ func (g *Guard) isInScope(p Principal, a Action) bool {
 		return false
 	}
 	actions, limited := scopes[token.Scope]
-	return !limited || slices.Contains(actions, a)
+	return (!limited || slices.Contains(actions, a)) && (len(token.Codes) == 0 || isAbout(token.Codes, p, a, o))
 }
+
+// isAbout reports whether an action is one for a token that is limited to codes: it is about these codes, or about the
+// user's own jobs of them. Such a token cannot share a job, because the reader's access would outlast the token.
+func isAbout(codes []string, p Principal, a Action, o Object) bool {
+	switch a {
+	case ListJobs, ReadSites: // lists of jobs must apply Guard.Codes
+		return true
+	case CreateJob, ReadDefinition:
+		return o.kind == clusterObject || slices.Contains(codes, o.name)
+	case ReadJob, ChangeJob:
+		return !o.gone && o.name == p.Name && slices.Contains(codes, o.code)
+	}
+	return false
+}
+
+// Codes returns the codes to which the token of p is limited, or nil if it has no such limit.
+func (g *Guard) Codes(p Principal) []string { return g.accounts.Token(p.Token).GetCodes() }
 
 // hasRight is the policy.
 func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
@@ -164,7 +183,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	switch a {
 	case ReadDefinition:
 		return auditor || g.isListed(p, user, o)
-	case ListJobs, ReadSites:
+	case ListJobs, ReadSites, ReadOwnAccount:
 		return allowed
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
@@ -242,10 +261,10 @@ func (g *Guard) HasAccount(r state.Reader) bool {
 }
 
 // ReaderNames returns the names under which jobs can be shared with p: the user and its groups. Anonymous callers have
-// none.
+// none, nor have tokens that are limited to codes.
 func (g *Guard) ReaderNames(p Principal) []state.Reader {
 	user := g.userOf(p)
-	if user == nil {
+	if user == nil || g.Codes(p) != nil {
 		return nil
 	}
 	names := []state.Reader{{Name: user.Name}, {Name: state.GroupUsers, IsGroup: true}}

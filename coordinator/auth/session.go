@@ -11,7 +11,7 @@ const SessionLife = 7 * 24 * time.Hour
 // when its user logs out. It fails with ErrBadCredentials.
 func (g *Guard) Session(session string, now time.Time) (Principal, error) {
 	token := g.findToken(session)
-	if token == nil || token.Session == nil {
+	if token == nil || token.Session == nil || token.Session.Origin != "" {
 		return Principal{}, ErrBadCredentials
 	}
 	return g.principalOf(token, now)

@@ -263,7 +263,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68, 0}
 }
 
 type Value_Type int32
@@ -315,7 +315,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -401,6 +401,7 @@ type Command struct {
 	//	*Command_PassSweep
 	//	*Command_ResetRows
 	//	*Command_StartRows
+	//	*Command_AddApplicationUser
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1072,6 +1073,15 @@ func (x *Command) GetStartRows() *StartRows {
 	return nil
 }
 
+func (x *Command) GetAddApplicationUser() *AddApplicationUser {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AddApplicationUser); ok {
+			return x.AddApplicationUser
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1340,6 +1350,10 @@ type Command_StartRows struct {
 	StartRows *StartRows `protobuf:"bytes,175,opt,name=start_rows,json=startRows,proto3,oneof"`
 }
 
+type Command_AddApplicationUser struct {
+	AddApplicationUser *AddApplicationUser `protobuf:"bytes,200,opt,name=add_application_user,json=addApplicationUser,proto3,oneof"` // from level 7
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1471,6 +1485,8 @@ func (*Command_PassSweep) isCommand_Body() {}
 func (*Command_ResetRows) isCommand_Body() {}
 
 func (*Command_StartRows) isCommand_Body() {}
+
+func (*Command_AddApplicationUser) isCommand_Body() {}
 
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
@@ -6399,6 +6415,7 @@ type AddToken struct {
 	Configured    bool                   `protobuf:"varint,7,opt,name=configured,proto3" json:"configured,omitempty"`                     // from the configuration: a missing user is created
 	Operator      bool                   `protobuf:"varint,8,opt,name=operator,proto3" json:"operator,omitempty"`                         // configured: the user gets the role operator
 	CreatedWith   string                 `protobuf:"bytes,9,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"` // id of the token of the request, with which the new one ends; empty: none
+	Codes         []string               `protobuf:"bytes,200,rep,name=codes,proto3" json:"codes,omitempty"`                              // only for an application, whose user is "application:<name>"; from level 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6496,6 +6513,67 @@ func (x *AddToken) GetCreatedWith() string {
 	return ""
 }
 
+func (x *AddToken) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
+// AddApplicationUser creates a user for whom an application acts, in the group with the application's name. It changes
+// nothing if the application has this user already.
+type AddApplicationUser struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"` // <name>@<application>
+	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddApplicationUser) Reset() {
+	*x = AddApplicationUser{}
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddApplicationUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddApplicationUser) ProtoMessage() {}
+
+func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
+func (*AddApplicationUser) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *AddApplicationUser) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *AddApplicationUser) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
 // RevokeToken ends a token for ever, and all tokens that were created with it.
 type RevokeToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6507,7 +6585,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6597,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6610,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -6562,7 +6640,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6652,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6665,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -6631,7 +6709,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6643,7 +6721,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6656,7 +6734,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -6698,7 +6776,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6710,7 +6788,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6723,7 +6801,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -6752,7 +6830,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +6842,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +6855,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -6814,7 +6892,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6826,7 +6904,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6839,7 +6917,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -6872,21 +6950,24 @@ func (x *SetPassword) GetEndTokens() bool {
 
 // StartSession adds the token of a login. A user with 100 sessions loses an old one.
 type StartSession struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 10 lower-case letters and digits
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Sha256        []byte                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	ExpiresUs     int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // at most the end of the access token
-	Method        string                 `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`                         // how the user logged in: password, token, openid
-	Client        string                 `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`                         // address of the client
-	Token         string                 `protobuf:"bytes,7,opt,name=token,proto3" json:"token,omitempty"`                           // id of the access token with which the user logged in
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 10 lower-case letters and digits
+	User      string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Sha256    []byte                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	ExpiresUs int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // at most the end of the access token
+	Method    string                 `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`                         // how the user logged in: password, token, openid
+	Client    string                 `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`                         // address of the client
+	Token     string                 `protobuf:"bytes,7,opt,name=token,proto3" json:"token,omitempty"`                           // id of the access token with which the user logged in
+	// These are for the token of a portal's page, from level 7. Its field token can also be the id of a session.
+	Origin        string   `protobuf:"bytes,200,opt,name=origin,proto3" json:"origin,omitempty"` // of the page
+	Codes         []string `protobuf:"bytes,201,rep,name=codes,proto3" json:"codes,omitempty"`   // to which the token is limited
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6898,7 +6979,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6911,7 +6992,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StartSession) GetId() string {
@@ -6963,6 +7044,20 @@ func (x *StartSession) GetToken() string {
 	return ""
 }
 
+func (x *StartSession) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
+func (x *StartSession) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // ExpireSessions removes the sessions of a user that expired before before_us.
 type ExpireSessions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6974,7 +7069,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6986,7 +7081,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6999,7 +7094,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -7027,7 +7122,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7039,7 +7134,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7052,7 +7147,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -7074,7 +7169,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7086,7 +7181,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7099,7 +7194,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -7134,7 +7229,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7146,7 +7241,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7159,7 +7254,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Notice) GetJob() string {
@@ -7189,7 +7284,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7201,7 +7296,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7214,7 +7309,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -7252,7 +7347,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +7359,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +7372,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7328,7 +7423,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7340,7 +7435,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7353,7 +7448,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7395,7 +7490,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7502,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7515,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7452,7 +7547,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7464,7 +7559,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7477,7 +7572,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -7526,7 +7621,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7538,7 +7633,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7551,7 +7646,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PutFirst) GetId() string {
@@ -7581,7 +7676,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7593,7 +7688,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7606,7 +7701,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Value) GetName() string {
@@ -7651,7 +7746,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7663,7 +7758,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7676,7 +7771,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -7732,7 +7827,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7839,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7852,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -7881,7 +7976,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7893,7 +7988,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7906,7 +8001,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -7968,7 +8063,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7980,7 +8075,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7993,7 +8088,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8017,7 +8112,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8029,7 +8124,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8042,7 +8137,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8085,7 +8180,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8192,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8205,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StartRows) GetId() string {
@@ -8146,7 +8241,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8158,7 +8253,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8171,7 +8266,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8206,7 +8301,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8218,7 +8313,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8231,7 +8326,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -8266,7 +8361,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8278,7 +8373,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8291,7 +8386,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -8319,7 +8414,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xad$\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a%\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -8418,7 +8513,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"reset_rows\x18\xae\x01 \x01(\v2\x1d.consort.command.v1.ResetRowsH\x00R\tresetRows\x12?\n" +
 	"\n" +
-	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRowsB\x06\n" +
+	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12[\n" +
+	"\x14add_application_user\x18\xc8\x01 \x01(\v2&.consort.command.v1.AddApplicationUserH\x00R\x12addApplicationUserB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\x99\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -8898,7 +8994,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\t_max_jobsB\f\n" +
 	"\n" +
 	"_max_bytesB\b\n" +
-	"\x06_share\"\xee\x01\n" +
+	"\x06_share\"\x85\x02\n" +
 	"\bAddToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -8911,7 +9007,11 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"configured\x18\a \x01(\bR\n" +
 	"configured\x12\x1a\n" +
 	"\boperator\x18\b \x01(\bR\boperator\x12!\n" +
-	"\fcreated_with\x18\t \x01(\tR\vcreatedWith\"1\n" +
+	"\fcreated_with\x18\t \x01(\tR\vcreatedWith\x12\x15\n" +
+	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\"J\n" +
+	"\x12AddApplicationUser\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12 \n" +
+	"\vapplication\x18\x02 \x01(\tR\vapplication\"1\n" +
 	"\vRevokeToken\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\xa7\x01\n" +
@@ -8943,7 +9043,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\x12+\n" +
 	"\x11invitation_sha256\x18\x03 \x01(\fR\x10invitationSha256\x12\x1d\n" +
 	"\n" +
-	"end_tokens\x18\x04 \x01(\bR\tendTokens\"\xaf\x01\n" +
+	"end_tokens\x18\x04 \x01(\bR\tendTokens\"\xdf\x01\n" +
 	"\fStartSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -8952,7 +9052,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x16\n" +
 	"\x06method\x18\x05 \x01(\tR\x06method\x12\x16\n" +
 	"\x06client\x18\x06 \x01(\tR\x06client\x12\x14\n" +
-	"\x05token\x18\a \x01(\tR\x05token\"A\n" +
+	"\x05token\x18\a \x01(\tR\x05token\x12\x17\n" +
+	"\x06origin\x18\xc8\x01 \x01(\tR\x06origin\x12\x15\n" +
+	"\x05codes\x18\xc9\x01 \x03(\tR\x05codes\"A\n" +
 	"\x0eExpireSessions\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
 	"\tbefore_us\x18\x02 \x01(\x03R\bbeforeUs\"!\n" +
@@ -9084,7 +9186,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
@@ -9157,33 +9259,34 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ConnectOpenID)(nil),           // 68: consort.command.v1.ConnectOpenID
 	(*SaveGroup)(nil),               // 69: consort.command.v1.SaveGroup
 	(*AddToken)(nil),                // 70: consort.command.v1.AddToken
-	(*RevokeToken)(nil),             // 71: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 72: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 73: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 74: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 75: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 76: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 77: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 78: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 79: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 80: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 81: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 82: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 83: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 84: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 85: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 86: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 87: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 88: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 89: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 90: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 91: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 92: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 93: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 94: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 95: consort.command.v1.RowOfSweep
-	(*ResetRows_Row)(nil),           // 96: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 97: consort.command.v1.RowOfSweep.Source
+	(*AddApplicationUser)(nil),      // 71: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 72: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 73: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 74: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 75: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 76: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 77: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 78: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 79: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 80: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 81: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 82: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 83: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 84: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 85: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 86: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 87: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 88: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 89: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 90: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 91: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 92: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 93: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 94: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 95: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 96: consort.command.v1.RowOfSweep
+	(*ResetRows_Row)(nil),           // 97: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 98: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	7,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -9224,92 +9327,93 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	68,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
 	69,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
 	70,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	71,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	72,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	76,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	77,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	78,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	75,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	83,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	84,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	85,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	73,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	74,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	79,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	80,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	82,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	86,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	87,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	72,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	73,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	77,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	78,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	79,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	76,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	84,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	85,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	86,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	74,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	75,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	80,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	81,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	83,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	87,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	88,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	23,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	20,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	21,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	22,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
 	27,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	28,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	89,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	90,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	91,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	92,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	93,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	94,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	0,   // 66: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	9,   // 67: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	17,  // 68: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	24,  // 69: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,   // 70: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,   // 71: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	29,  // 72: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	26,  // 73: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	25,  // 74: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	25,  // 75: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	52,  // 76: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	24,  // 77: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	25,  // 78: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	31,  // 79: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	32,  // 80: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	33,  // 81: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	95,  // 82: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	24,  // 83: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	25,  // 84: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	31,  // 85: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	33,  // 86: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	42,  // 87: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	44,  // 88: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	45,  // 89: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	46,  // 90: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	48,  // 91: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	49,  // 92: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	50,  // 93: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	52,  // 94: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	57,  // 95: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	50,  // 96: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	47,  // 97: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	50,  // 98: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	47,  // 99: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	57,  // 100: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	54,  // 101: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	88,  // 102: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	50,  // 103: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	47,  // 104: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	57,  // 105: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	66,  // 106: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	66,  // 107: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 108: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	81,  // 109: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 110: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 111: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	52,  // 112: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	52,  // 113: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	24,  // 114: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	83,  // 115: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	96,  // 116: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	34,  // 117: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	97,  // 118: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	119, // [119:119] is the sub-list for method output_type
-	119, // [119:119] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	90,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	91,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	92,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	93,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	94,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	95,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	71,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	0,   // 67: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	9,   // 68: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	17,  // 69: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	24,  // 70: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,   // 71: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,   // 72: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	29,  // 73: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	26,  // 74: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	25,  // 75: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	25,  // 76: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	52,  // 77: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	24,  // 78: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	25,  // 79: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	31,  // 80: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	32,  // 81: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	33,  // 82: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	96,  // 83: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	24,  // 84: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	25,  // 85: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	31,  // 86: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	33,  // 87: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	42,  // 88: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	44,  // 89: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	45,  // 90: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	46,  // 91: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	48,  // 92: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	49,  // 93: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	50,  // 94: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	52,  // 95: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	57,  // 96: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	50,  // 97: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	47,  // 98: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	50,  // 99: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	47,  // 100: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	57,  // 101: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	54,  // 102: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	89,  // 103: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	50,  // 104: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	47,  // 105: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	57,  // 106: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	66,  // 107: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	66,  // 108: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,   // 109: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	82,  // 110: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,   // 111: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	4,   // 112: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	52,  // 113: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	52,  // 114: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	24,  // 115: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	84,  // 116: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	97,  // 117: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	34,  // 118: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	98,  // 119: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	120, // [120:120] is the sub-list for method output_type
+	120, // [120:120] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -9384,20 +9488,21 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_PassSweep)(nil),
 		(*Command_ResetRows)(nil),
 		(*Command_StartRows)(nil),
+		(*Command_AddApplicationUser)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[30].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[45].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[62].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[64].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[85].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[86].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   93,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,13 +24,17 @@ const (
 	LevelRights = 5
 	// LevelSweeps adds sweeps, jobs that wait for other jobs, and the values that codes return.
 	LevelSweeps = 6
+	// LevelPortals adds applications with their tokens and users, and tokens for the pages of portals.
+	LevelPortals = 7
 
-	newestLevel = LevelSweeps
+	newestLevel = LevelPortals
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesPortals():
+		return LevelPortals
 	case c.usesSweeps(), c.usesValues(), c.usesChains():
 		return LevelSweeps
 	case c.GetPublishDefinition().GetExactNumbers(), c.usesSeveralProviders(), c.usesDefinitionRights():
@@ -43,6 +47,17 @@ func (c *Command) NeededLevel() uint32 {
 		return LevelComparisons
 	}
 	return LevelFirst
+}
+
+// LoginByPortal is the method of a login that gives a token to the page of a portal.
+const LoginByPortal = "portal"
+
+// usesPortals reports whether a command is about an application, or about the token of a portal's page.
+func (c *Command) usesPortals() bool {
+	session := c.GetStartSession()
+	return c.GetAddApplicationUser() != nil || len(c.GetAddToken().GetCodes()) > 0 ||
+		session.GetMethod() == LoginByPortal || session.GetOrigin() != "" || len(session.GetCodes()) > 0 ||
+		c.GetRecordLogin().GetMethod() == LoginByPortal
 }
 
 // usesSweeps reports whether a command is about a sweep, or creates a job in a way that came with sweeps.

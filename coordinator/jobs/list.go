@@ -63,6 +63,7 @@ func (s *Service) stateQuery(p auth.Principal, q Query) (query state.ListQuery, 
 		Cursor:     q.Cursor,
 	}
 	query.WithoutRows, query.Sweeps = q.WithoutRows, q.Sweeps
+	query.OnlyDefinitions = s.cfg.Guard.Codes(p)
 	if readsAll && q.Owner != "" {
 		query.Owner = q.Owner
 	}
@@ -120,11 +121,12 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 }
 
 // Counts returns how many jobs that p may see are in each phase, without archived ones. Phases without jobs are missing.
-// With an owner, it counts only the jobs of this owner.
+// With an owner, it counts only the jobs of this owner. Jobs are not counted by code, so a token that is limited to codes
+// gets no counts.
 func (s *Service) Counts(ctx context.Context, p auth.Principal, owner string) (map[string]int, error) {
 	counts := map[string]int{}
 	query, none, err := s.stateQuery(p, Query{Owner: owner})
-	if none || err != nil {
+	if none || err != nil || query.OnlyDefinitions != nil {
 		return counts, err
 	}
 	err = s.view(ctx, func(v *state.View) error {

@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -21,7 +22,9 @@ func (s *Service) UnseenProblems(ctx context.Context, p auth.Principal, limit in
 		found, err = v.UnseenProblems(p.Owner(), limit)
 		return err
 	})
-	return found, err
+	return slices.DeleteFunc(found, func(j *state.Job) bool {
+		return s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil
+	}), err
 }
 
 // MarkSeen stores that p has seen how a job ended. Call it whenever p looks at a job: it changes something only if the

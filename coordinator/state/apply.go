@@ -229,6 +229,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.saveGroup(body.SaveGroup)
 	case *command.Command_AddToken:
 		return t.addToken(body.AddToken)
+	case *command.Command_AddApplicationUser:
+		return t.addApplicationUser(body.AddApplicationUser)
 	case *command.Command_RevokeToken:
 		return t.revokeToken(body.RevokeToken)
 	case *command.Command_SetAccess:

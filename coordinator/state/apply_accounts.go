@@ -223,7 +223,7 @@ func (t *tx) removeMembers(group string) bool {
 
 // addToken adds a token, unless the state has had one with the same hash.
 func (t *tx) addToken(c *command.AddToken) *command.Result {
-	if !validTokenID(c.Id) || !ValidUser(c.User) || len(c.Sha256) != sha256.Size || len(c.Name) > maxText ||
+	if !validTokenID(c.Id) || !validHolder(c.User) || len(c.Sha256) != sha256.Size || len(c.Name) > maxText ||
 		c.CreatedWith != "" && !validTokenID(c.CreatedWith) ||
 		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead}, c.Scope) || c.ExpiresUs < 0 {
 		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or end is malformed")
@@ -232,10 +232,35 @@ func (t *tx) addToken(c *command.AddToken) *command.Result {
 		return new(command.Result)
 	}
 
+	token := &Token{
+		Id: c.Id, User: c.User, Name: c.Name, Sha256: c.Sha256, Scope: c.Scope, CreatedUs: t.now, ExpiresUs: c.ExpiresUs,
+		Configured: c.Configured, CreatedWith: c.CreatedWith,
+	}
+	prepare := t.prepareUser
+	if token.Application() != "" {
+		prepare = t.prepareApplication
+	}
+	if refusal := prepare(c, token); refusal != nil {
+		return refusal
+	}
+	if refusal := t.makeRoomForToken(c.User); refusal != nil {
+		return refusal
+	}
+	t.putBytes(keyTokenHash(c.Sha256), []byte(c.User))
+	return t.saveAccount(keyToken(c.User, c.Id), token)
+}
+
+// prepareUser checks that a user can get a token. For a token of the configuration, it creates the user.
+func (t *tx) prepareUser(c *command.AddToken, _ *Token) *command.Result {
 	u := &User{Name: c.User, CreatedUs: t.now}
 	exists := t.get(keyUser(c.User), u)
-	if !exists && !c.Configured {
+	switch {
+	case !exists && !c.Configured:
 		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
+	case u.Application != "":
+		return refuseApplicationUser(u)
+	case len(c.Codes) > 0:
+		return refuse(command.Result_INVALID, "only the token of an application has a list of codes")
 	}
 	newOperator := c.Configured && c.Operator && !slices.Contains(u.Roles, RoleOperator)
 	if newOperator {
@@ -244,15 +269,7 @@ func (t *tx) addToken(c *command.AddToken) *command.Result {
 	if !exists || newOperator {
 		t.saveAccount(keyUser(u.Name), u)
 	}
-
-	if refusal := t.makeRoomForToken(c.User); refusal != nil {
-		return refusal
-	}
-	t.putBytes(keyTokenHash(c.Sha256), []byte(c.User))
-	return t.saveAccount(keyToken(c.User, c.Id), &Token{
-		Id: c.Id, User: c.User, Name: c.Name, Sha256: c.Sha256, Scope: c.Scope, CreatedUs: t.now, ExpiresUs: c.ExpiresUs,
-		Configured: c.Configured, CreatedWith: c.CreatedWith,
-	})
+	return nil
 }
 
 func validTokenID(id string) bool {
@@ -310,7 +327,7 @@ func (t *tx) deleteToken(token *Token) {
 // revokeToken ends a token. Accounts.IsRevoked then also refuses the tokens that were created with it.
 func (t *tx) revokeToken(c *command.RevokeToken) *command.Result {
 	token := new(Token)
-	if !validTokenID(c.Id) || !ValidUser(c.User) || !t.get(keyToken(c.User, c.Id), token) {
+	if !validTokenID(c.Id) || !validHolder(c.User) || !t.get(keyToken(c.User, c.Id), token) {
 		return refuse(command.Result_NOT_FOUND, "there is no token %.20q of this user", c.Id)
 	}
 	t.revoke(token)

@@ -25,9 +25,12 @@ const (
 	LoginByOpenID      = "openid"
 	LoginByBasic       = "basic"
 	LoginByCommandLine = "command line"
+	LoginByPortal      = command.LoginByPortal
 )
 
-var loginMethods = []string{LoginByPassword, LoginByToken, LoginByOpenID, LoginByBasic, LoginByCommandLine}
+var loginMethods = []string{
+	LoginByPassword, LoginByToken, LoginByOpenID, LoginByBasic, LoginByCommandLine, LoginByPortal,
+}
 
 // maxClient is the greatest length of a client's address: an IPv6 address with a zone.
 const maxClient = 64
@@ -162,7 +165,7 @@ func (t *tx) auditAccount(k key, record proto.Message) {
 var (
 	ignoredFields = []protoreflect.Name{"name", "id", "user", "kind", "created_us", "revoked_us", "sha256", "configured"}
 	publicFields  = []protoreflect.Name{"roles", "groups", "users", "disabled", "max_jobs", "max_bytes", "share", "scope",
-		"expires_us"}
+		"expires_us", "codes", "application"}
 )
 
 // describeChanges lists the fields that differ, for example "roles: operator; email changed".

@@ -22,6 +22,9 @@ func (t *tx) inviteUser(c *command.InviteUser) *command.Result {
 	if refusal != nil {
 		return refusal
 	}
+	if u.Application != "" {
+		return refuseApplicationUser(u)
+	}
 	if len(c.Sha256) != sha256.Size || c.ExpiresUs <= t.now {
 		return refuse(command.Result_INVALID, "the hash or the end of the invitation is malformed")
 	}

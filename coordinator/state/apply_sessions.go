@@ -18,8 +18,12 @@ func (t *tx) startSession(c *command.StartSession) *command.Result {
 		!slices.Contains(loginMethods, c.Method) || len(c.Client) > maxClient {
 		return refuse(command.Result_INVALID, "the session's id, user, hash, end, method or client is malformed")
 	}
-	if !t.has(keyUser(c.User)) {
-		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
+	u, refusal := t.findUser(c.User)
+	if refusal != nil {
+		return refusal
+	}
+	if u.Application != "" {
+		return refuseApplicationUser(u)
 	}
 	if t.has(keyTokenHash(c.Sha256)) {
 		return new(command.Result)
@@ -27,10 +31,15 @@ func (t *tx) startSession(c *command.StartSession) *command.Result {
 
 	session := &Token{
 		Id: c.Id, User: c.User, Sha256: c.Sha256, Scope: ScopeAll, CreatedUs: t.now, ExpiresUs: c.ExpiresUs,
-		Session: &Session{Method: c.Method, Client: c.Client}, CreatedWith: c.Token,
+		Session: &Session{Method: c.Method, Client: c.Client, Origin: c.Origin}, CreatedWith: c.Token,
 	}
 	if c.Token != "" {
 		if refusal := t.limitSession(session); refusal != nil {
+			return refusal
+		}
+	}
+	if c.Method == LoginByPortal || c.Origin != "" || len(c.Codes) > 0 {
+		if refusal := t.limitToPortal(c, session); refusal != nil {
 			return refusal
 		}
 	}
@@ -40,11 +49,12 @@ func (t *tx) startSession(c *command.StartSession) *command.Result {
 	return t.saveAccount(keyToken(c.User, c.Id), session)
 }
 
-// limitSession gives a session the limits of the access token with which it begins.
+// limitSession gives a session the limits of the access token with which it begins. Only the token of a portal's page
+// can begin with another session.
 func (t *tx) limitSession(session *Token) *command.Result {
 	token := new(Token)
 	if id := session.CreatedWith; !validTokenID(id) || !t.get(keyToken(session.User, id), token) ||
-		token.Session != nil || t.hasEnded(token) {
+		token.Session != nil && session.Session.Origin == "" || len(token.Codes) > 0 || t.hasEnded(token) {
 		return refuse(command.Result_REFUSED, "the access token cannot be used to log in")
 	}
 	session.Scope = token.Scope

@@ -229,7 +229,7 @@ func (x *jobIndex) list(q ListQuery, from int64, p uws.Phase, limit int) memoryS
 		if a.CreatedUs <= q.AfterUs || limit > 0 && len(found) == limit {
 			break
 		}
-		if (q.Definition == "" || a.Definition == q.Definition) && !(a.IsRow && q.WithoutRows) {
+		if q.hasDefinition(a.Definition) && !(a.IsRow && q.WithoutRows) {
 			found = append(found, a)
 		}
 	}

@@ -23,6 +23,8 @@ type ListQuery struct {
 	SharedWith []Reader
 	// Definition is the name of a definition; empty for all.
 	Definition string
+	// OnlyDefinitions leaves out the jobs and sweeps of all other definitions; none leaves out nothing.
+	OnlyDefinitions []string
 	// Site is the site of the newest attempt; empty for all.
 	Site string
 	// Search has words. Each must be the start of a word in the job's label, in the name of its definition or in the file
@@ -275,7 +277,7 @@ func (l *mergedList) accepts(j *Job) (bool, error) {
 func (l *mergedList) matches(j *Job) bool {
 	q := &l.query
 	switch {
-	case j.Deleted, !q.hasOwner(j.Owner), q.Definition != "" && j.Definition != q.Definition,
+	case j.Deleted, !q.hasOwner(j.Owner), !q.hasDefinition(j.Definition),
 		q.Site != "" && j.Site != q.Site, q.WithoutRows && j.Sweep != "" && !(j.SharedAlone && len(q.SharedWith) > 0),
 		len(q.Phases) == 0 && isArchived(j) && !l.searchesID(j.Id), len(q.Phases) > 0 && !slices.Contains(q.Phases, j.Phase),
 		q.Search != "" && len(l.search) == 0: // only punctuation, which no job has
@@ -296,6 +298,12 @@ func (q *ListQuery) hasOwner(owner string) bool {
 		return owner != q.Owner // who can be a member of the group
 	}
 	return q.AllOwners || owner == q.Owner
+}
+
+// hasDefinition reports whether the list has jobs of a definition.
+func (q *ListQuery) hasDefinition(name string) bool {
+	return (q.Definition == "" || q.Definition == name) &&
+		(len(q.OnlyDefinitions) == 0 || slices.Contains(q.OnlyDefinitions, name))
 }
 
 // searchesID reports whether the search has the full id of a job.

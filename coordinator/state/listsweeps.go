@@ -76,7 +76,7 @@ func (l *mergedList) openSweeps(from int64) {
 func (l *mergedList) addNextSweep(page *JobPage) error {
 	q, s := &l.query, new(Sweep)
 	found, err := readRecord(l.Txn, keySweep(l.takeNewest()), s)
-	if found && q.hasOwner(s.Owner) && (q.Definition == "" || q.Definition == s.Definition) &&
+	if found && q.hasOwner(s.Owner) && q.hasDefinition(s.Definition) &&
 		(len(q.Phases) == 0 || slices.ContainsFunc(q.Phases, s.hasRowsIn)) && s.hasWords(q.Search) {
 		page.Sweeps = append(page.Sweeps, s)
 	}

@@ -2539,6 +2539,7 @@ type User struct {
 	WebhookUrl       string                 `protobuf:"bytes,60,opt,name=webhook_url,json=webhookUrl,proto3" json:"webhook_url,omitempty"`                      // gets the notices of jobs; empty: none
 	WebhookSalt      []byte                 `protobuf:"bytes,61,opt,name=webhook_salt,json=webhookSalt,proto3" json:"webhook_salt,omitempty"`                   // from which the secret of the webhook is derived
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
+	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2676,6 +2677,13 @@ func (x *User) GetInvitation() *Invitation {
 		return x.Invitation
 	}
 	return nil
+}
+
+func (x *User) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
 }
 
 // Invitation is a secret with which a user can set a password once.
@@ -2829,6 +2837,7 @@ type Token struct {
 	Configured    bool                   `protobuf:"varint,9,opt,name=configured,proto3" json:"configured,omitempty"`                      // from the configuration
 	Session       *Session               `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`                            // only for the token of a login
 	CreatedWith   string                 `protobuf:"bytes,11,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"` // id of the token with which it was created; it ends with that one
+	Codes         []string               `protobuf:"bytes,200,rep,name=codes,proto3" json:"codes,omitempty"`                               // it is only for the user's own jobs of these definitions; none: no such limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2940,11 +2949,19 @@ func (x *Token) GetCreatedWith() string {
 	return ""
 }
 
+func (x *Token) GetCodes() []string {
+	if x != nil {
+		return x.Codes
+	}
+	return nil
+}
+
 // Session says how a user logged in.
 type Session struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"` // password, token, openid
-	Client        string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"` // address of the client
+	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`   // password, token, openid, portal
+	Client        string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`   // address of the client
+	Origin        string                 `protobuf:"bytes,200,opt,name=origin,proto3" json:"origin,omitempty"` // of the portal's page that got the token; from level 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2989,6 +3006,13 @@ func (x *Session) GetMethod() string {
 func (x *Session) GetClient() string {
 	if x != nil {
 		return x.Client
+	}
+	return ""
+}
+
+func (x *Session) GetOrigin() string {
+	if x != nil {
+		return x.Origin
 	}
 	return ""
 }
@@ -4263,7 +4287,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xe7\x03\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\x8a\x04\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -4284,7 +4308,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\fwebhook_salt\x18= \x01(\fR\vwebhookSalt\x12<\n" +
 	"\n" +
 	"invitation\x18\f \x01(\v2\x1c.consort.state.v1.InvitationR\n" +
-	"invitation\"C\n" +
+	"invitation\x12!\n" +
+	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -4297,7 +4322,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tmax_bytes\x18\x05 \x01(\x03R\bmaxBytes\x12\x1d\n" +
 	"\n" +
 	"created_us\x18\x04 \x01(\x03R\tcreatedUs\x12\x14\n" +
-	"\x05share\x18\x06 \x01(\x05R\x05share\"\xc2\x02\n" +
+	"\x05share\x18\x06 \x01(\x05R\x05share\"\xd9\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4315,10 +4340,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"configured\x123\n" +
 	"\asession\x18\n" +
 	" \x01(\v2\x19.consort.state.v1.SessionR\asession\x12!\n" +
-	"\fcreated_with\x18\v \x01(\tR\vcreatedWith\"9\n" +
+	"\fcreated_with\x18\v \x01(\tR\vcreatedWith\x12\x15\n" +
+	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\"R\n" +
 	"\aSession\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x16\n" +
-	"\x06client\x18\x02 \x01(\tR\x06client\"\x98\x01\n" +
+	"\x06client\x18\x02 \x01(\tR\x06client\x12\x17\n" +
+	"\x06origin\x18\xc8\x01 \x01(\tR\x06origin\"\x98\x01\n" +
 	"\x06Access\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".consort.command.v1.SetAccess.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

@@ -23,14 +23,14 @@ func (s *Service) Missing(
 	if err := s.allowNew(p, name); err != nil {
 		return nil, err
 	}
-	_, _, missing, err := s.sortFiles(ctx, p.Owner(), name, files)
+	_, _, missing, err := s.sortFiles(ctx, p, p.Owner(), name, files)
 	return missing, err
 }
 
 // sortFiles finds the files that a sweep does not hold: those that its owner has elsewhere, and the missing ones. id is
-// that of the sweep, or a new one.
+// that of the sweep, or a new one. A token that is limited to codes gets no files from elsewhere.
 func (s *Service) sortFiles(
-	ctx context.Context, owner, name string, files []content.File,
+	ctx context.Context, p auth.Principal, owner, name string, files []content.File,
 ) (id string, owned, missing []content.File, err error) {
 	err = s.view(ctx, func(v *state.View) error {
 		r, err := v.SweepNamed(owner, name)
@@ -45,7 +45,7 @@ func (s *Service) sortFiles(
 			case err != nil:
 				return err
 			case isHeld && !r.Pass.GetRelease():
-			case isOwned:
+			case isOwned && s.cfg.Guard.Codes(p) == nil:
 				owned = append(owned, f)
 			default:
 				missing = append(missing, f)
@@ -110,7 +110,7 @@ func (s *Service) hold(
 func (s *Service) holdOwned(
 	ctx context.Context, p auth.Principal, owner, name string, files map[content.File]string,
 ) (string, error) {
-	id, owned, missing, err := s.sortFiles(ctx, owner, name, slices.Collect(maps.Keys(files)))
+	id, owned, missing, err := s.sortFiles(ctx, p, owner, name, slices.Collect(maps.Keys(files)))
 	if err != nil {
 		return "", err
 	}

@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,7 +60,21 @@ func (s *Service) allowNew(p auth.Principal, name string) error {
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		return fmt.Errorf("submit a sweep: %w", content.ErrDiskLow)
 	}
-	return s.checkLevel()
+	return cmp.Or(s.checkLevel(), s.checkNameIsUsable(p, name))
+}
+
+// checkNameIsUsable refuses the name of a sweep that p owns, but of a code for which its token cannot be used.
+func (s *Service) checkNameIsUsable(p auth.Principal, name string) error {
+	return s.cfg.State.View(func(v *state.View) error {
+		r, err := v.SweepNamed(p.Owner(), name)
+		switch {
+		case errors.Is(err, state.ErrNotFound):
+			return nil
+		case err == nil && r.IsVisible() && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) != nil:
+			return fmt.Errorf("%w: the sweep %s runs a code that this token is not for; choose another name", ErrDiffers, name)
+		}
+		return err
+	})
 }
 
 func checkSettingFields(settings map[string][]string) error {
@@ -306,7 +321,7 @@ func (s *Service) View(p auth.Principal, sheet *Sheet) (userapi.Sweep, error) {
 	for _, source := range sources {
 		view.Sources = append(view.Sources, source.Name)
 	}
-	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) != nil {
+	if r.Owner != p.Owner() && s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) != nil {
 		return view, err
 	}
 	view.Notes = append(view.Notes, sheet.describeGrowth(sources)...)

@@ -139,7 +139,7 @@ func (s *Service) List(
 		return nil, err
 	}
 	err = s.view(ctx, func(v *state.View) error {
-		if all, err = v.SweepsOf(p.Owner(), beforeUs, limit); err != nil {
+		if all, err = s.ownSweeps(v, p, beforeUs, limit); err != nil {
 			return err
 		}
 		for _, reader := range s.cfg.Guard.ReaderNames(p) {
@@ -154,6 +154,22 @@ func (s *Service) List(
 	slices.SortFunc(all, func(a, b *state.Sweep) int { return cmp.Compare(b.CreatedUs, a.CreatedUs) })
 	all = slices.CompactFunc(all, func(a, b *state.Sweep) bool { return a.Id == b.Id })
 	return all[:min(len(all), limit)], err
+}
+
+// ownSweeps is View.SweepsOf for the sweeps that p may read: its token may be limited to some codes.
+func (s *Service) ownSweeps(v *state.View, p auth.Principal, beforeUs int64, limit int) ([]*state.Sweep, error) {
+	var found []*state.Sweep
+	for {
+		some, err := v.SweepsOf(p.Owner(), beforeUs, limit)
+		for _, r := range some {
+			if beforeUs = r.CreatedUs; s.cfg.Guard.Allow(p, auth.ReadJob, auth.Sweep(r)) == nil {
+				found = append(found, r)
+			}
+		}
+		if err != nil || len(some) < limit || len(found) >= limit {
+			return found, err
+		}
+	}
 }
 
 // Chain returns the sweeps from which a sweep takes inputs row by row, and those that take inputs from it, as far as p

@@ -103,10 +103,16 @@ type Token struct {
 	State   string    `json:"state"` // valid, expired, revoked
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`
-	// Login is how the user logged in, if this is the token of a login: password, token or openid.
+	// Login is how the user logged in, if this is the token of a login: password, token, openid or portal.
 	Login string `json:"login,omitempty"`
 	// Client is the address from which the user logged in.
 	Client string `json:"client,omitempty"`
+	// Origin is that of the portal's page that got the token.
+	Origin string `json:"origin,omitempty"`
+	// Application has the token, and acts with it for its users. User is then "application:" and this name.
+	Application string `json:"application,omitempty"`
+	// Codes limit the token to the own jobs of these codes. Only the tokens of portals and applications have them.
+	Codes []string `json:"codes,omitempty"`
 	// Token is the token itself. Only the response to AddToken has it.
 	Token string `json:"token,omitempty"`
 }
@@ -124,6 +130,10 @@ type AddToken struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// OrEarlier ends the new token with the caller's token, if that ends before Expires. Default: this is refused.
 	OrEarlier bool `json:"orEarlier,omitempty"`
+	// Application creates the token for an application instead of a user. Only operators can do this.
+	Application string `json:"application,omitempty"`
+	// Codes are those that the users of the application may run.
+	Codes []string `json:"codes,omitempty"`
 }
 
 // Access lists who may use a definition or a site. Without users and groups, everybody may who can run jobs.

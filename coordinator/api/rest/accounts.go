@@ -197,6 +197,7 @@ func (h *Handlers) tokenView(t *state.Token) userapi.Token {
 	return userapi.Token{
 		ID: t.Id, User: t.User, Name: t.Name, Scope: t.Scope, State: h.Accounts.TokenState(t), Created: timeOf(t.CreatedUs),
 		Expires: timeOf(t.ExpiresUs), Login: t.GetSession().GetMethod(), Client: t.GetSession().GetClient(),
+		Origin: t.GetSession().GetOrigin(), Application: t.Application(), Codes: t.Codes,
 	}
 }
 
@@ -228,10 +229,13 @@ func (h *Handlers) addToken(c *fiber.Ctx) error {
 	if err := request.JSON(c, maxBody, &r); err != nil {
 		return err
 	}
+	if r.User != "" && r.Application != "" {
+		return httperror.BadRequest("a token is for a user or for an application; name only one of them")
+	}
 	p := request.Principal(c)
 	text, token, err := h.Accounts.AddToken(request.Context(c), p, accounts.NewToken{
 		User: cmp.Or(r.User, p.Name), Name: r.Name, Scope: cmp.Or(r.Scope, state.ScopeAll), Expires: r.Expires,
-		OrEarlier: r.OrEarlier,
+		OrEarlier: r.OrEarlier, Application: r.Application, Codes: r.Codes,
 	})
 	if err != nil {
 		return err

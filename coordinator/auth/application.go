@@ -1,0 +1,34 @@
+package auth
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"consort/coordinator/state"
+)
+
+var errNeedsUser = fmt.Errorf("%w: this is the token of an application; send it by HTTP Basic, as the password for "+
+	"the name of the application's user", ErrBadCredentials)
+
+// applicationUser returns the user for whom an application acts. The user has no rights until package accounts has
+// created it. An account that the application has not created is never opened, whatever its name is.
+func (g *Guard) applicationUser(t *state.Token, name string, now time.Time) (Principal, error) {
+	if err := g.checkValid(t, now); err != nil {
+		return Principal{}, err
+	}
+	full := name + "@" + t.Application()
+	switch user := g.accounts.User(full); {
+	case name == "":
+		return Principal{}, errNeedsUser
+	case !state.ValidUser(full) || name != strings.TrimSpace(name):
+		return Principal{}, fmt.Errorf("%w: %.150q cannot be the name of a user: it must have at most 128 visible "+
+			"characters, without a slash, and without a space at an end of the first part", ErrBadCredentials, full)
+	case user != nil && user.Application != t.Application():
+		return Principal{}, fmt.Errorf("%w: the account %.150q does not belong to the application; use another name",
+			ErrBadCredentials, full)
+	case user.GetDisabled():
+		return Principal{}, errDisabled
+	}
+	return Principal{Name: full, Token: t.Id}, nil
+}

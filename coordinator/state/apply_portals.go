@@ -1,0 +1,95 @@
+package state
+
+import (
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/ids"
+)
+
+// ApplicationPrefix is followed by the name of an application in Token.User. No user can have such a name.
+const ApplicationPrefix = "application:"
+
+// MaxTokenCodes is the greatest number of codes to which a token is limited.
+const MaxTokenCodes = 200
+
+// Application returns the name of the application that has the token, or "" for the token of a user.
+func (t *Token) Application() string {
+	if name, ok := strings.CutPrefix(t.GetUser(), ApplicationPrefix); ok {
+		return name
+	}
+	return ""
+}
+
+// ValidApplication reports whether an application can have this name, which is also the name of its group.
+func ValidApplication(name string) bool {
+	return ids.ValidName(name) && name != GroupUsers && name != GroupAnonymous
+}
+
+// validHolder reports whether a name can be in Token.User.
+func validHolder(name string) bool {
+	application, ok := strings.CutPrefix(name, ApplicationPrefix)
+	return ValidUser(name) || ok && ValidApplication(application)
+}
+
+// prepareApplication limits the token of an application to its codes. It creates the application's group, so that
+// operators can set limits and access rules before the first call.
+func (t *tx) prepareApplication(c *command.AddToken, token *Token) *command.Result {
+	t.ensureGroup(token.Application())
+	return t.limitToCodes(token, c.Codes)
+}
+
+// limitToPortal limits the token of a portal's page to its codes.
+func (t *tx) limitToPortal(c *command.StartSession, session *Token) *command.Result {
+	if c.Method != LoginByPortal || c.Origin == "" || len(c.Origin) > maxText {
+		return refuse(command.Result_INVALID, "the method or the origin of a portal's token is malformed")
+	}
+	return t.limitToCodes(session, c.Codes)
+}
+
+// limitToCodes gives a token the names of definitions. It stores no aliases, which could mean other ones later.
+func (t *tx) limitToCodes(token *Token, codes []string) *command.Result {
+	if len(codes) == 0 || len(codes) > MaxTokenCodes {
+		return refuse(command.Result_INVALID, "the token needs 1 to %d codes", MaxTokenCodes)
+	}
+	for _, code := range codes {
+		name, refusal := t.restrictedName(command.SetAccess_DEFINITION, code)
+		if refusal != nil {
+			return refusal
+		}
+		token.Codes = append(token.Codes, name)
+	}
+	token.Codes = uniqueNames(token.Codes)
+	if token.Scope == ScopeAll {
+		token.Scope = ScopeJobs
+	}
+	return nil
+}
+
+func (t *tx) ensureGroup(name string) {
+	if !t.has(keyGroup(name)) {
+		t.saveAccount(keyGroup(name), &Group{Name: name, Title: "Users of the application " + name, CreatedUs: t.now})
+	}
+}
+
+// addApplicationUser creates a user for whom an application acts. It never takes an account that exists.
+func (t *tx) addApplicationUser(c *command.AddApplicationUser) *command.Result {
+	if !ValidApplication(c.Application) || !ValidUser(c.User) || !strings.HasSuffix(c.User, "@"+c.Application) {
+		return refuse(command.Result_INVALID, "the name of the application or of its user is malformed")
+	}
+	u := &User{Name: c.User, Application: c.Application, Groups: []string{c.Application}, CreatedUs: t.now}
+	if old := new(User); t.get(keyUser(c.User), old) {
+		if old.Application != c.Application {
+			return refuse(command.Result_EXISTS, "the user %.150q does not belong to the application", c.User)
+		}
+		return new(command.Result)
+	}
+	t.ensureGroup(c.Application)
+	return t.saveAccount(keyUser(u.Name), u)
+}
+
+// refuseApplicationUser refuses other ways to log in: they would not be limited to the codes of the application.
+func refuseApplicationUser(u *User) *command.Result {
+	return refuse(command.Result_REFUSED, "%.150q is a user of the application %s, and can only be used with its token",
+		u.Name, u.Application)
+}
