@@ -87,7 +87,7 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
 	body.NeedsFolders = d.Level() >= definition.LevelFolders
-	body.ReturnsValues = d.Level() >= definition.LevelReturns
+	body.ReturnsValues = d.HasValuesKey
 	if err := s.checkLevel(ctx, c); err != nil {
 		return err
 	}

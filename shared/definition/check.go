@@ -344,7 +344,7 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 func (in *Input) referenceProblem(r Reference) string {
 	switch {
 	case slices.Contains(in.From, r.Kind):
-	case r.Kind == FromJob && (slices.Contains(in.From, FromUpload) || slices.Contains(in.From, FromURL)):
+	case r.Kind == FromJob:
 		// It may be an input of the earlier job. Whoever finds the file checks where that came from.
 	case r.Kind == FromID && slices.Contains(in.From, FromUpload):
 		return fmt.Sprintf("is neither a file nor a reference; supported: %s; "+
@@ -370,7 +370,7 @@ func (in *Input) referenceProblem(r Reference) string {
 			return err.Error()
 		}
 	case FromID:
-		if err := checkText(String, r.Ref); err != nil || r.Ref == "" || len(r.Ref) > int(4*config.KiB) {
+		if err := checkText(String, r.Ref); err != nil || usertext.Trim(r.Ref) == "" || len(r.Ref) > int(4*config.KiB) {
 			return "must be an identifier of at most 4096 bytes"
 		}
 	}

@@ -17,13 +17,18 @@ const (
 	LevelValues = 3
 	// LevelReturns adds "values" and "value" in outputs.
 	LevelReturns = 4
+	// LevelNetwork gives "network = false" its effect.
+	LevelNetwork = 5
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelReturns
+	KnownLevel = LevelNetwork
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.CutsNetwork() {
+		return LevelNetwork
+	}
 	if d.HasValuesKey {
 		return LevelReturns
 	}

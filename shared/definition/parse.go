@@ -26,13 +26,13 @@ type document struct {
 }
 
 type resourcesTOML struct {
-	Nodes   any  `toml:"nodes"`
-	Tasks   any  `toml:"tasks"`
-	Cores   any  `toml:"cores"`
-	GPUs    any  `toml:"gpus"`
-	Memory  any  `toml:"memory"`
-	Scratch any  `toml:"scratch"`
-	Network bool `toml:"network"`
+	Nodes   any   `toml:"nodes"`
+	Tasks   any   `toml:"tasks"`
+	Cores   any   `toml:"cores"`
+	GPUs    any   `toml:"gpus"`
+	Memory  any   `toml:"memory"`
+	Scratch any   `toml:"scratch"`
+	Network *bool `toml:"network"`
 }
 
 type parameterTOML struct {
@@ -213,7 +213,9 @@ func (l *lint) parseLimits(doc *resourcesTOML) Limits {
 		GPUs:    count("gpus", doc.GPUs, 0, 0, 1024),
 		Memory:  size("memory", doc.Memory, config.MiB),
 		Scratch: size("scratch", doc.Scratch, 0),
-		Network: doc.Network,
+		Network: doc.Network != nil && *doc.Network,
+
+		NoNetwork: doc.Network != nil && !*doc.Network,
 	}
 }
 

@@ -27,7 +27,13 @@ type Limits struct {
 	Memory  Range[config.Size] `json:"memory"`
 	Scratch Range[config.Size] `json:"scratch"`
 	Network bool               `json:"network"`
+	// NoNetwork is set only by an explicit "network = false"; see Definition.CutsNetwork.
+	NoNetwork bool `json:"no_network,omitempty"`
 }
+
+// CutsNetwork reports whether sites start the code without a network, where they can. Codes of format 1 keep it,
+// because they were published when the key had no effect.
+func (d *Definition) CutsNetwork() bool { return d.Format >= 2 && d.Limits.NoNetwork }
 
 // Resources are the resources that one job requests. Cores and GPUs are per task, memory and scratch per node.
 type Resources struct {

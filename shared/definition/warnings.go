@@ -32,6 +32,9 @@ func (d *Definition) formatWarnings() []string {
 		return nil
 	}
 	var all []string
+	if d.Limits.NoNetwork {
+		all = append(all, "format: resources.network = false has no effect; with format = 2 it cuts the network")
+	}
 	for _, p := range d.Parameters {
 		if _, isKnown := xtypes[p.XType]; isKnown {
 			all = append(all, fmt.Sprintf("format: a value of %s that is no %s only gets a warning; format = 2 refuses it",

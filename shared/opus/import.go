@@ -230,6 +230,10 @@ func (m *importer) addInput(g group, p param) {
 	}
 
 	switch given, url := cmp.Or(g.param("default").Value, p.Value), g.param("url").Value; {
+	case definition.ParseReference(url).Kind == definition.FromURL && strings.Count(url, "$ID") == 1:
+		t.set("from", `["upload", "url", "job", "id"]`)
+		t.setText("url", strings.Replace(url, "$ID", "{ID}", 1))
+		t.setText("default", given)
 	case url != uploadURL && p.XType != fileType:
 		m.add("input %s: users must give a file or its whole URL, not an identifier (url %q, default %q)", g.Name, url, given)
 	case strings.ContainsAny(given, ":="):

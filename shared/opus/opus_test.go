@@ -45,15 +45,16 @@ func checkReport(t *testing.T, report Report, want ...string) {
 func TestImport(t *testing.T) {
 	b, report := mustImport(t, stack)
 	checkReport(t, report, `"Stack_Frames" became "stack-frames"`, `quote = "30"`, `type = "stacking"`,
-		`bins: default = "INDEF"`, "parameter phase is left out", "parameter PATH is left out", "input flat: users must",
+		`bins: default = "INDEF"`, "parameter phase is left out", "parameter PATH is left out",
 		"result became out_result", `role = "summary"`, "note can be any text")
 	d := b.Definition
 	sigma := d.Parameter("sigma")
 	got := []any{d.Version, d.Aliases, d.Duration.Default.String(), d.People[0].Email, sigma.Default, string(sigma.Max),
 		sigma.Unit, d.Parameter("method").Options[1].Value, d.Parameter("note").Required, d.Input("flat").Required,
-		d.Input("frames").ContentType, d.Main().NameFrom}
+		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1")}
 	want := []any{"2.1", []string{"Stack_Frames"}, "10m", "ada@obs.example", []string{"2.5"}, "9",
-		"mag", "median", true, false, []string{"image/fits", "text/plain"}, "stack"}
+		"mag", "median", true, false, []string{"image/fits", "text/plain"}, "stack",
+		"https://archive.example/get?id=f%201"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -12,6 +12,8 @@ const (
 	StandardUWS          = "ivo://ivoa.net/std/UWS#rest-1.1"
 	StandardCapabilities = "ivo://ivoa.net/std/VOSI#capabilities"
 	StandardAvailability = "ivo://ivoa.net/std/VOSI#availability"
+	// StandardSync is our own: DALI has no identifier for a synchronous endpoint as such.
+	StandardSync = "https://w3id.org/consort/std#dali-sync"
 )
 
 // Capabilities lists the endpoints of a service (VOSI 1.1, section 3). It does not declare security methods: some
@@ -34,6 +36,7 @@ type Service struct {
 // JobList is one UWS job list of a service.
 type JobList struct {
 	URL         string // absolute URL of the list
+	SyncURL     string // where one request runs a job of the list (DALI 1.1, section 2.2); omitted if empty
 	Description string // omitted if empty
 }
 
@@ -50,6 +53,11 @@ func AppendCapabilities(dst []byte, c *Capabilities) []byte {
 	}
 	for _, o := range c.Services {
 		dst = appendCapability(dst, o.StandardID, o.Description, o.Version, "base", o.URL)
+	}
+	for _, l := range c.JobLists {
+		if l.SyncURL != "" {
+			dst = appendCapability(dst, StandardSync, l.Description, "1.1", "base", l.SyncURL)
+		}
 	}
 	return append(dst, "</vosi:capabilities>\n"...)
 }

@@ -14,16 +14,19 @@ type File struct {
 // FileListWriter writes the table of a collection's files.
 type FileListWriter struct{ w *Writer }
 
+// FileURLColumn is the name of the column with the addresses of the files.
+const FileURLColumn = "url"
+
 // NewFileListWriter returns a FileListWriter of the collection called name.
-func NewFileListWriter(w io.Writer, name, description string) (*FileListWriter, error) {
-	vw, err := NewWriter(w, Meta{Name: name, Description: description, Fields: []Field{
+func NewFileListWriter(w io.Writer, name, description string, services ...Service) (*FileListWriter, error) {
+	vw, err := NewWriter(w, Meta{Name: name, Description: description, Services: services, Fields: []Field{
 		{Name: "path", Datatype: UnicodeChar, Arraysize: "*", UCD: "meta.id;meta.main",
 			Description: "Path inside the collection"},
 		{Name: "size", Datatype: Long, Unit: "byte", UCD: "phys.size;meta.file", Description: "Size of the file"},
 		{Name: "sha256", Datatype: Char, Arraysize: "64", UCD: "meta.code",
 			Description: "SHA-256 of the content, hexadecimal"},
 		{Name: "content_type", Datatype: Char, Arraysize: "*", UCD: "meta.code.mime", Description: "Media type"},
-		{Name: "url", Datatype: Char, Arraysize: "*", UCD: "meta.ref.url", Description: "Where to get the file"},
+		{Name: FileURLColumn, Datatype: Char, Arraysize: "*", UCD: "meta.ref.url", Description: "Where to get the file"},
 	}})
 	if err != nil {
 		return nil, err

@@ -1,8 +1,8 @@
 // Package votable writes and reads IVOA VOTable documents, row by row: memory use does not grow with the number of
 // rows.
 //
-// It writes version 1.4, with single values and text in TABLEDATA, and neither arrays of numbers, nor the binary
-// formats, nor groups and parameters. It reads the tables of a document of any version, as text.
+// It writes version 1.4, with single values and text in TABLEDATA, and the service descriptors of DataLink. It writes
+// neither arrays of numbers nor the binary formats. It reads the tables of a document of any version, as text.
 package votable
 
 import "errors"
@@ -75,6 +75,7 @@ type Meta struct {
 	Utype       string // of the RESOURCE
 	Infos       []Info // in the RESOURCE, after QUERY_STATUS
 	Fields      []Field
+	Services    []Service // after the RESOURCE; only those of the first table count
 }
 
 // Status is the value of the INFO element QUERY_STATUS (DALI 1.1, section 4.2).

@@ -24,11 +24,12 @@ const (
 
 // Writer writes a table, or several one after another, row by row. It is not safe for concurrent use.
 type Writer struct {
-	w       io.Writer
-	columns []column
-	buf     []byte
-	closed  bool
-	err     error // first error of w, returned by all later calls
+	w        io.Writer
+	columns  []column
+	services []Service
+	buf      []byte
+	closed   bool
+	err      error // first error of w, returned by all later calls
 }
 
 type column struct {
@@ -43,7 +44,8 @@ func NewWriter(w io.Writer, m Meta) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Writer{w: w, columns: columns, buf: appendHead(make([]byte, 0, flushAt+4096), &m)}, nil
+	head := appendHead(make([]byte, 0, flushAt+4096), &m)
+	return &Writer{w: w, columns: columns, services: m.Services, buf: head}, nil
 }
 
 // NextTable ends the current table and starts another one in the same RESOURCE. It ignores m.Infos and m.Utype,
@@ -59,7 +61,7 @@ func (w *Writer) NextTable(m Meta) error {
 	if err != nil {
 		return err
 	}
-	w.columns = columns
+	w.columns, m.Services = columns, nil
 	w.buf = appendTable(append(w.buf, tableEnd...), &m)
 	if len(w.buf) >= flushAt {
 		w.flush()
@@ -139,23 +141,29 @@ func appendTable(dst []byte, m *Meta) []byte {
 	dst = append(dst, ">\n"...)
 	dst = appendDescription(dst, m.Description)
 	for i := range m.Fields {
-		dst = appendField(dst, &m.Fields[i])
+		dst = appendField(dst, &m.Fields[i], readsColumn(m.Services, m.Fields[i].Name))
 	}
 	return append(dst, "<DATA><TABLEDATA>\n"...)
 }
 
-func appendField(dst []byte, f *Field) []byte {
-	dst = append(dst, "<FIELD"...)
+// appendField writes a column. Its ID is its name, because astropy names columns by their ID.
+func appendField(dst []byte, f *Field, withID bool) []byte {
+	dst = appendFieldAttrs(append(dst, "<FIELD"...), f)
+	if withID {
+		dst = appendAttr(dst, "ID", f.Name)
+	}
+	dst = appendDescription(append(dst, '>'), f.Description)
+	return append(dst, "</FIELD>\n"...)
+}
+
+func appendFieldAttrs(dst []byte, f *Field) []byte {
 	dst = appendAttr(dst, "name", f.Name)
 	dst = appendAttr(dst, "datatype", string(f.Datatype))
 	dst = appendAttr(dst, "arraysize", f.Arraysize)
 	dst = appendAttr(dst, "unit", f.Unit)
 	dst = appendAttr(dst, "ucd", f.UCD)
 	dst = appendAttr(dst, "utype", f.Utype)
-	dst = appendAttr(dst, "xtype", f.XType)
-	dst = append(dst, '>')
-	dst = appendDescription(dst, f.Description)
-	return append(dst, "</FIELD>\n"...)
+	return appendAttr(dst, "xtype", f.XType)
 }
 
 func appendDescription(dst []byte, text string) []byte {
@@ -257,7 +265,11 @@ func (w *Writer) end(status *Info) error {
 	if status != nil {
 		w.buf = appendInfo(w.buf, *status)
 	}
-	w.buf = append(w.buf, "</RESOURCE></VOTABLE>\n"...)
+	w.buf = append(w.buf, "</RESOURCE>"...)
+	for i := range w.services {
+		w.buf = appendService(w.buf, &w.services[i])
+	}
+	w.buf = append(w.buf, "</VOTABLE>\n"...)
 	w.flush()
 	return w.err
 }
