@@ -48,6 +48,9 @@ type Config struct {
 	Auth        auth.Config
 	// OpenID has the providers at which users can log in. Default: none.
 	OpenID []openid.Config
+	// Origins are those of the portals whose pages may call the APIs, as browsers send them. Default: none.
+	Origins []string
+	Web     WebConfig
 	// LocalOnly refuses anonymous requests unless they were sent to localhost without a proxy (consort dev).
 	LocalOnly bool
 	// Mail is the server that sends notices. Default: owners of jobs get no mails.
@@ -88,6 +91,8 @@ type File struct {
 	Definitions []string        `toml:"definitions"` // folders of job definitions
 	Examples    bool            `toml:"examples"`    // publish the examples too
 	Anonymous   bool            `toml:"anonymous"`   // serve callers without credentials
+	Origins     []string        `toml:"origins"`     // of pages that may call the APIs
+	Web         WebConfig       `toml:"web"`
 	Tokens      []FileToken     `toml:"token"`
 	Cluster     ClusterConfig   `toml:"cluster"`
 	Files       FilesConfig     `toml:"files"`
@@ -132,6 +137,9 @@ func LoadFile(path string) (*File, error) {
 	if err := f.checkOpenID(path); err != nil {
 		return nil, err
 	}
+	if err := locate(path, append(f.checkOrigins(path), f.Web.load(path)...)); err != nil {
+		return nil, err
+	}
 	return f, f.checkTokens(path)
 }
 
@@ -141,6 +149,7 @@ func (f *File) resolvePaths(path string) *config.Paths {
 	p.Resolve("data", &f.Data)
 	p.Resolve("tls_cert", &f.TLSCert)
 	p.Resolve("tls_key", &f.TLSKey)
+	p.Resolve("web.logo", &f.Web.Logo)
 	for i := range f.Definitions {
 		p.Resolve(fmt.Sprintf("definitions[%d]", i), &f.Definitions[i])
 	}

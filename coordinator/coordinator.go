@@ -264,7 +264,8 @@ func (s *Server) buildServices(context.Context) error {
 		Routes: routes, Guard: guard, Logger: s.cfg.Logger.With("part", "http"),
 		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
-		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult,
+		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
+		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(),
 	})
 	return err
 }

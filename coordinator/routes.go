@@ -70,13 +70,14 @@ func (s *Server) pages(guard *auth.Guard) ([]api.RouteGroup, error) {
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.openID(), Logger: s.cfg.Logger.With("part", "pages"),
+		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("web pages: %w", err)
 	}
 	form, err := codeform.New(codeform.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
-		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"),
+		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a code: %w", err)

@@ -16,9 +16,10 @@ var FS embed.FS
 // periodogram/DATA.md.
 const Sunspots = "periodogram/sunspots.csv"
 
-// pipeline and completeness need codes that are not on every machine, so no server publishes them by itself.
+// pipeline and completeness need codes that are not on every machine, so no server publishes them by itself. portal
+// is a web page.
 //
-//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/* completeness
+//go:embed pipeline/README.md pipeline/run.sh pipeline/lineage.svg pipeline/*/* completeness portal
 var pipeline embed.FS
 
 // Files returns all examples with their data, by their paths in this folder.

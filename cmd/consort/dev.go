@@ -66,7 +66,7 @@ directory. What the site may run is in agent/policy.toml there; you can change i
 	flags.BoolVar(&f.publish, "publish", false,
 		"without --token: let everybody on this machine publish codes, which then run under your account")
 	flags.StringVar(&f.token, "token", "", "require this bearer `token` from every client")
-	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, authority and definitions")
+	flags.StringVar(&f.config, "config", "", "coordinator.toml `file` with data, tokens, origins, definitions and more")
 	flags.StringVar(&f.logLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd
 }
@@ -124,6 +124,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 		dir = file.Data
 		cfg.Auth.Tokens = file.AuthConfig().Tokens
 		cfg.Authority, cfg.Mail = file.Authority, file.MailConfig()
+		cfg.Origins, cfg.Web = file.Origins, file.Web
 		f.definitions = append(file.Definitions, f.definitions...)
 	}
 	if f.data != "" || dir == "" {

@@ -25,6 +25,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"consort/coordinator/accounts"
+	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
 	"consort/shared/config"
 	"consort/shared/telemetry"
@@ -60,6 +61,12 @@ type Config struct {
 	Proxies config.Networks
 	// RecordLogin receives the logins by HTTP Basic, for the audit log. Default: they are not recorded.
 	RecordLogin func(ctx context.Context, l accounts.Login, err error)
+	// AddApplicationUser receives the same callers, and creates those for whom an application acts. Default: nothing.
+	AddApplicationUser func(context.Context, auth.Principal) error
+	// Origins are those of the pages that may call the APIs, written as browsers send them. Default: none.
+	Origins []string
+	// Brand is the name and the logo on all pages. Default: Consort's name.
+	Brand page.Brand
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
 	// is for a server on one person's machine (consort dev).
 	LocalOnly bool
@@ -96,6 +103,9 @@ func (c *Config) setDefaults() error {
 	}
 	if c.RecordLogin == nil {
 		c.RecordLogin = func(context.Context, accounts.Login, error) {}
+	}
+	if c.AddApplicationUser == nil {
+		c.AddApplicationUser = func(context.Context, auth.Principal) error { return nil }
 	}
 	if c.Notice == nil {
 		c.Notice = func() string { return "" }
@@ -153,9 +163,11 @@ func New(cfg Config) (*Server, error) {
 	s.app.Server().ExpectHandler = answerExpect(s.app.Server().Handler)
 	s.app.Server().ConnState = markIdle
 
-	s.app.Use(s.handleRequest, s.checkProtocol, s.prepareAnswer, s.listNodes)
+	s.app.Use(s.handleRequest, s.allowPortals, s.checkProtocol, s.prepareAnswer, s.listNodes)
 	s.app.Get("/healthz", health(func() error { return nil }, func() string { return "" }))
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
+	s.app.Get(embedScript, page.SendEmbedScript)
+	s.app.Get(page.LogoPath, page.SendLogo)
 	s.app.Use(s.catchUp, s.authenticate, s.refuseCrossOrigin)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)

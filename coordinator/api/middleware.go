@@ -156,6 +156,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	}
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
+	page.SetBrand(c, &s.cfg.Brand)
 	return c.Next()
 }
 
@@ -263,9 +264,9 @@ func mayBeRemote(c *fiber.Ctx) bool {
 }
 
 // refuseCrossOrigin refuses changes that a page of another origin requests. Otherwise any web page could change jobs
-// with the rights of the user who opens it.
+// with the rights of the user who opens it. Portals get no such rights: see allowPortals.
 func (s *Server) refuseCrossOrigin(c *fiber.Ctx) error {
-	if isRead(c) {
+	if isRead(c) || s.isFromPortal(c) {
 		return c.Next()
 	}
 	site := c.Get("Sec-Fetch-Site")
@@ -273,7 +274,8 @@ func (s *Server) refuseCrossOrigin(c *fiber.Ctx) error {
 	if site == "cross-site" || site == "same-site" || (origin != "" && !s.isOwnOrigin(c, origin)) {
 		return &httperror.Error{
 			Status: http.StatusForbidden, Code: "foreign-origin",
-			Message: "the request came from a web page of another origin; such pages cannot change anything here",
+			Message: "the request came from a web page of another origin; such pages cannot change anything here, " +
+				"except through the APIs if the operator lists them as origins",
 		}
 	}
 	return c.Next()

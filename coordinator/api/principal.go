@@ -20,14 +20,16 @@ import (
 // If a proxy asks for a password of its own, clients send that password with every request. So where another way to log
 // in is likely, a header that is not valid here counts as absent. Other programs get an error for it.
 func (s *Server) findPrincipal(c *fiber.Ctx) (auth.Principal, error) {
+	if s.isFromPortal(c) {
+		return s.findPortalUser(c)
+	}
 	header := c.Get(fiber.HeaderAuthorization)
 	if header == "" {
 		return s.findSession(c)
 	}
 	if auth.IsBearer(header) || !mayBeForProxy(c) {
 		p, err := s.cfg.Guard.Authenticate(request.Context(c), header, request.Client(c), time.Now())
-		s.recordBasic(c, header, p, err)
-		return p, err
+		return p, s.noteLogin(c, header, p, err)
 	}
 
 	session, sessionErr := s.findSession(c)
@@ -38,16 +40,23 @@ func (s *Server) findPrincipal(c *fiber.Ctx) (auth.Principal, error) {
 	if err != nil || p.Anonymous {
 		return session, sessionErr
 	}
-	s.recordBasic(c, header, p, nil)
-	return p, nil
+	return p, s.noteLogin(c, header, p, nil)
 }
 
-func (s *Server) recordBasic(c *fiber.Ctx, header string, p auth.Principal, err error) {
-	if user, isBasic := auth.BasicUser(header); isBasic && !p.Anonymous {
-		s.cfg.RecordLogin(request.Context(c), accounts.Login{
-			User: cmp.Or(p.Name, user), Method: state.LoginByBasic, Client: request.Client(c),
-		}, err)
+// noteLogin records a login by HTTP Basic that returned err. Before that, it creates the user of an application who
+// calls for the first time. It returns the error of the request.
+func (s *Server) noteLogin(c *fiber.Ctx, header string, p auth.Principal, err error) error {
+	user, isBasic := auth.BasicUser(header)
+	if !isBasic || p.Anonymous {
+		return err
 	}
+	if err == nil {
+		err = s.cfg.AddApplicationUser(request.Context(c), p)
+	}
+	s.cfg.RecordLogin(request.Context(c), accounts.Login{
+		User: cmp.Or(p.Name, user), Method: state.LoginByBasic, Client: request.Client(c),
+	}, err)
+	return err
 }
 
 // mayBeForProxy reports whether a request makes sense without its Authorization header.

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +21,9 @@ func (a *App) tokenCommand() *cobra.Command {
 what it can be used for:
   all   everything that the user may do
   jobs  read everything that the user may read, and create and change jobs
-  read  only read`,
+  read  only read
+
+The token of an application lets the server of a portal act for its own users, with some codes.`,
 		a.tokenListCommand(), a.tokenAddCommand(), a.tokenRevokeCommand())
 	cmd.Aliases = []string{"tokens"}
 	return cmd
@@ -28,16 +31,18 @@ what it can be used for:
 
 func (a *App) tokenListCommand() *cobra.Command {
 	var (
-		user string
-		all  bool
+		user, application string
+		all               bool
 	)
 	cmd := command("ls", "List your tokens and logins",
 		`List your tokens and logins, also those that are expired or revoked. To log out a browser or program, revoke its
-login. Operators can list those of other users.`,
+login. Operators can list those of other users, and of applications.`,
 		"  consort token ls\n  consort token ls --user ada\n  consort token ls --all -o json",
 		argumentCount(0, 0), a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 			if all {
 				user = userapi.AllUsers
+			} else if application != "" {
+				user = "application:" + application
 			}
 			list, err := c.Tokens(ctx, user)
 			if err != nil {
@@ -54,15 +59,22 @@ login. Operators can list those of other users.`,
 			return a.printTable(heading, rows)
 		}))
 	cmd.Flags().StringVar(&user, "user", "", "the tokens of this `user`")
-	cmd.Flags().BoolVar(&all, "all", false, "the tokens of all users")
-	cmd.MarkFlagsMutuallyExclusive("user", "all")
+	cmd.Flags().BoolVar(&all, "all", false, "the tokens of all users and applications")
+	cmd.Flags().StringVar(&application, "application", "", "the tokens of the application with this `name`")
+	cmd.MarkFlagsMutuallyExclusive("user", "all", "application")
 	cmd.Aliases = []string{"list"}
 	return cmd
 }
 
 // tokenName says what a token is for.
 func tokenName(t userapi.Token) string {
-	if t.Login != "" {
+	codes := "for " + strings.Join(t.Codes, ", ")
+	switch {
+	case t.Origin != "":
+		return "portal " + t.Origin + " " + codes
+	case t.Application != "":
+		return strings.TrimSpace(t.Name + " " + codes)
+	case t.Login != "":
 		return "login by " + t.Login + " from " + t.Client
 	}
 	return t.Name
@@ -77,9 +89,14 @@ func (a *App) tokenAddCommand() *cobra.Command {
 		`Create a token and print it. It is shown only once. Operators can create tokens for other users.
 
 A token cannot outlast the login or token with which you create it. Without --days, it ends when that login ends, but
-after 90 days at the latest.`,
+after 90 days at the latest.
+
+With --application and --code, an operator creates the token of an application, which does not end with the login. The
+application sends it by HTTP Basic with any name, and then acts as the user NAME@APPLICATION. That user can run only
+these codes, and sees only its own jobs.`,
 		`  consort token add --name "notebook on my laptop" --scope jobs
-  consort token add --user ada --days 365 > ada.token`,
+  consort token add --user ada --days 365 > ada.token
+  consort token add --application archive --code periodogram --code fold --days 365`,
 		argumentCount(0, 0), nil)
 	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, _ []string) error {
 		const longest = 100 * 365
@@ -106,6 +123,10 @@ after 90 days at the latest.`,
 		return err
 	})
 	cmd.Flags().StringVar(&token.User, "user", "", "create it for this `user`")
+	cmd.Flags().StringVar(&token.Application, "application", "", "create it for the application with this `name`")
+	cmd.Flags().StringSliceVar(&token.Codes, "code", nil, "`code` that the application's users may run; repeatable")
+	cmd.MarkFlagsMutuallyExclusive("user", "application")
+	cmd.MarkFlagsRequiredTogether("application", "code")
 	cmd.Flags().StringVar(&token.Name, "name", "", "what the token is for")
 	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what it can be used for: all, jobs or read")
 	cmd.Flags().Var(flagvalue.Whole(&days, defaultTokenDays), "days", "`number` of days until it expires; 0: never")

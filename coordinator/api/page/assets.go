@@ -16,7 +16,8 @@ import (
 	"consort/coordinator/api/httperror"
 )
 
-// app.js is built from the folder script by "make generate". htmx.min.js is htmx 4.0.1, unchanged.
+// "make generate" builds app.js from the folder script, and embed.min.js from the folder embed. htmx.min.js is htmx
+// 4.0.1, unchanged.
 //
 //go:embed static
 var staticFiles embed.FS
@@ -66,10 +67,21 @@ func SendAsset(c *fiber.Ctx) error {
 	if a == nil {
 		return httperror.NotFound("unknown address")
 	}
-	c.Set(fiber.HeaderContentType, a.contentType)
 	if c.Path() == a.path {
 		c.Set(fiber.HeaderCacheControl, "public, max-age=31536000, immutable")
 	}
+	return a.send(c)
+}
+
+// SendEmbedScript answers with the script for the pages of portals. Its address is the same in all versions, so
+// browsers keep it only for a short time.
+func SendEmbedScript(c *fiber.Ctx) error {
+	c.Set(fiber.HeaderCacheControl, "public, max-age=300")
+	return assets()["embed.min.js"].send(c)
+}
+
+func (a *asset) send(c *fiber.Ctx) error {
+	c.Set(fiber.HeaderContentType, a.contentType)
 	c.Vary(fiber.HeaderAcceptEncoding)
 	if acceptsGzip(c) {
 		c.Set(fiber.HeaderContentEncoding, "gzip")

@@ -31,6 +31,8 @@ type Page struct {
 	Content any    // for the template
 	// Connect has origins that scripts of this page may connect to, besides our own.
 	Connect []string
+	// KeepsOpener lets the window keep its connection to the page of another origin that has opened it.
+	KeepsOpener bool
 }
 
 // Templates are the templates of pages. Each page is a template "name.html" that defines "content".
@@ -76,6 +78,7 @@ func Parse(program fs.FS) (*Templates, error) {
 type frame struct {
 	Page
 	Root     string // path of the first page, without a trailing slash
+	Brand    Brand
 	User     string
 	LoggedIn bool
 	CanLogin bool
@@ -90,8 +93,13 @@ func (t *Templates) Send(c *fiber.Ctx, name string, p Page) error {
 	f := frame{
 		Page: p, Root: Root(c), User: user.Name, LoggedIn: !user.Anonymous, IsAuthor: request.GetInfo(c).IsAuthor,
 		CanLogin: p.Section != "login" && request.GetInfo(c).CanLogin, Address: Address(c), Now: time.Now(),
+		Brand: BrandOf(c),
 	}
-	return t.send(c, name, "layout", f, p.Connect)
+	err := t.send(c, name, "layout", f, p.Connect)
+	if p.KeepsOpener {
+		c.Set(openerPolicy, "unsafe-none")
+	}
+	return err
 }
 
 // SendPart answers with one template of a page, for a script that replaces a part of the page.
@@ -117,6 +125,8 @@ func (t *Templates) Render(name, part string, content any) (string, error) {
 	return html.String(), nil
 }
 
+const openerPolicy = "Cross-Origin-Opener-Policy"
+
 // setHeaders sets the headers of a page. Its policy allows only our own scripts and styles, so text of users and jobs
 // cannot run as a script even if a template had an error.
 func setHeaders(c *fiber.Ctx, connect []string) {
@@ -124,7 +134,7 @@ func setHeaders(c *fiber.Ctx, connect []string) {
 	c.Set(fiber.HeaderContentSecurityPolicy, "default-src 'none'; script-src 'self'; style-src 'self'; "+
 		"img-src 'self' data:; connect-src "+strings.Join(append([]string{"'self'"}, connect...), " ")+
 		"; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
-	c.Set("Cross-Origin-Opener-Policy", "same-origin")
+	c.Set(openerPolicy, "same-origin")
 	c.Set(fiber.HeaderCacheControl, "private, no-store") // after a logout, "back" must not show the page
 	c.Vary(fiber.HeaderAcceptEncoding, "HX-Request")
 }

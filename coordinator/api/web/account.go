@@ -166,6 +166,9 @@ func (h *Handlers) tokenRows(tokens []*state.Token, current string) (rows []toke
 		if t.Session != nil {
 			row.Name = cmp.Or(t.Session.Client, "unknown address") + ", by " + t.Session.Method
 		}
+		if origin := t.Session.GetOrigin(); origin != "" {
+			row.Name = "portal " + origin + ", for " + strings.Join(t.Codes, ", ")
+		}
 		if t.ExpiresUs > 0 {
 			row.Expires = time.UnixMicro(t.ExpiresUs)
 		}

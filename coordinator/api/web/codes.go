@@ -30,6 +30,8 @@ type codesPage struct {
 	Published            bool // there are codes, perhaps not in this search
 	NoSite               bool // no site is online
 	Running, Failed      []attention
+	Welcome              *welcome // nil if the operator has no text
+	IsVisitor            bool     // must log in to run a code, and sees nothing about sites and jobs
 }
 
 // code is a code that users can run.
@@ -58,9 +60,9 @@ type attention struct {
 const maxAttention = 8
 
 func (h *Handlers) getCodes(c *fiber.Ctx) error {
-	o, err := h.newOverview(c)
-	if err != nil {
-		return err
+	o, refusal := h.newOverview(c)
+	if refusal != nil && !(h.PublicCodes && o.user.Anonymous) {
+		return refusal
 	}
 	query, err := request.Query(c)
 	if err != nil {
@@ -70,12 +72,16 @@ func (h *Handlers) getCodes(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if refusal != nil {
+		return o.sendPublicCodes(c, search)
+	}
 
 	p, err := o.load(request.Context(c))
 	if err != nil {
 		return err
 	}
-	if err := o.addCodes(p, search); err != nil {
+	p.Welcome, p.NoSite = h.welcome(c), !o.Scheduler.HasSite()
+	if err := o.addCodes(p, search, o.code); err != nil {
 		return err
 	}
 	parts, err := o.parts(p)
@@ -174,31 +180,36 @@ func (o *overview) parts(p *codesPage) ([]live.Part, error) {
 	return parts, nil
 }
 
-// addCodes adds the codes that match a search. Codes for tests come last.
-func (o *overview) addCodes(p *codesPage, search string) error {
+// addCodes adds the codes that match a search. show returns what the page shows of a code. Codes for tests come last.
+func (o *overview) addCodes(p *codesPage, search string, show func(*definitions.Published) code) error {
 	published, err := o.Definitions.List(o.user)
 	if err != nil {
 		return err
 	}
-	p.Search, p.Published, p.NoSite = strings.TrimSpace(search), len(published) > 0, !o.Scheduler.HasSite()
+	p.Search, p.Published = strings.TrimSpace(search), len(published) > 0
 	slices.SortStableFunc(published, func(a, b *definitions.Published) int {
 		return isTest(a) - isTest(b)
 	})
 	for _, d := range published {
 		if matchesSearch(d.Definition, search) {
-			p.Codes = append(p.Codes, o.code(d))
+			p.Codes = append(p.Codes, show(d))
 		}
 	}
 	return nil
 }
 
-func (o *overview) code(published *definitions.Published) code {
+// publicCode returns a code without its sites and runs.
+func (o *overview) publicCode(published *definitions.Published) code {
 	d := published.Definition
-	shown := code{
+	return code{
 		URL: o.root + request.EscapePath("codes", d.Name), Title: d.Title, Name: d.Name, Version: d.Version,
 		Purpose: firstSentence(d.Description),
-		Sites:   strings.Join(o.Scheduler.Sites(jobs.Plan(o.user, published, jobs.Request{}).Needs()), ", "),
 	}
+}
+
+func (o *overview) code(published *definitions.Published) code {
+	d, shown := published.Definition, o.publicCode(published)
+	shown.Sites = strings.Join(o.Scheduler.Sites(jobs.Plan(o.user, published, jobs.Request{}).Needs()), ", ")
 	stats := o.Jobs.RunStats(o.user, d.Name)
 	shown.Waits, shown.Runs = page.UsualTime(stats.MedianWait), page.UsualTime(stats.MedianRun)
 	shown.Bars, shown.Outcomes = bars(stats.Last)

@@ -32,7 +32,9 @@ func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 	if request.Principal(c).SessionEnded {
 		p.Logout = page.Path(c, "logout")
 	}
-	return h.pages.Send(c, "login", page.Page{Title: "Log in", Section: "login", Content: p})
+	return h.pages.Send(c, "login", page.Page{
+		Title: "Log in", Section: "login", Content: p, KeepsOpener: strings.HasPrefix(p.Next, page.Root(c)+portalLoginPath),
+	})
 }
 
 // credentials are the fields of a login.

@@ -7,6 +7,7 @@
 //	login.go    /login, /logout
 //	openid.go   /login/openid    login by OpenID Connect
 //	program.go  /login/program   confirms "consort login"
+//	portal.go   /login/portal    gives a token to the page of a portal
 //	password.go /password        sets or changes a password
 //	codeform    /codes/<name>    form of a code
 //	jobpage     /jobs/<id>       one job
@@ -48,6 +49,9 @@ type Config struct {
 	Feeds       *live.Feeds
 	OpenID      []*openid.Provider
 	Logger      *slog.Logger
+	Origins     []string // of the portals whose pages can get tokens
+	Text        string   // of the operator, for the first page
+	PublicCodes bool     // the first page shows the codes also to those who must log in to run them
 }
 
 // Handlers answers the requests.
@@ -70,6 +74,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/logout", h.postLogout)
 	r.Get("/login/program", h.getProgramLogin)
 	r.Post("/login/program", h.postProgramLogin)
+	r.Get(portalLoginPath, h.getPortalLogin)
+	r.Post(portalLoginPath, h.postPortalLogin)
 	for _, p := range h.OpenID {
 		r.Get(openIDPath(p), func(c *fiber.Ctx) error { return h.beginOpenID(c, p) })
 		r.Get(openIDPath(p)+"/callback", func(c *fiber.Ctx) error { return h.finishOpenID(c, p) })

@@ -112,7 +112,7 @@ function showProgress(form: HTMLFormElement) {
   };
 }
 
-function size(bytes: number): string {
+export function size(bytes: number): string {
   for (const [unit, name] of [[1e9, "GB"], [1e6, "MB"], [1e3, "kB"]] as const) {
     if (bytes >= unit) return `${(bytes / unit).toPrecision(3)} ${name}`;
   }

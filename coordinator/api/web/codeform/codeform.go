@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -60,6 +61,9 @@ func (h *Handlers) openForm(c *fiber.Ctx) (*codeForm, error) {
 // of an earlier job or sweep.
 func (h *Handlers) getForm(c *fiber.Ctx) error {
 	f, err := h.openForm(c)
+	if h.PublicCodes && errors.Is(err, auth.ErrUnauthenticated) {
+		return h.sendDescription(c)
+	}
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@
 //	sweep.go     many jobs from one form: vary.go and table.go read what varies, earliersweep.go fills it in
 //	page.go      what the page shows
 //	program.go   the same request for curl, Python and the command line
+//	outline.go   a code without a job: for visitors who are not logged in, and for the forms of embed.js
 //	kept.go      what a form keeps of uploads and secrets when it is shown again
 package codeform
 
@@ -36,6 +37,7 @@ type Config struct {
 	Guard       *auth.Guard
 	Files       Files
 	FormKey     []byte // 32 bytes, the same on all nodes; encrypts what forms keep
+	PublicCodes bool   // those who must log in to run a code can read its description
 }
 
 // Files has what users have uploaded.
@@ -61,4 +63,5 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/codes/:code", h.getForm)
 	r.Post("/codes/:code", h.postForm)
 	r.Post("/codes/:code/preview", h.postPreview)
+	r.Get("/embed/codes/:code", h.getOutline)
 }

@@ -1,0 +1,45 @@
+// What both elements share.
+
+import { button, errorBox, fill, make, sentence } from "./dom";
+import { loginEvent, Problem } from "./session";
+
+/** LiveElement loads its content while it is in the page, and again after a login or a change of its attributes. */
+export abstract class LiveElement extends HTMLElement {
+  #loading: AbortController | null = null;
+
+  /** load shows the content. It must not change the element after the signal was aborted. */
+  protected abstract load(signal: AbortSignal): Promise<void>;
+
+  /** logIn asks for a token with which the element can load. */
+  protected abstract logIn(): Promise<string>;
+
+  connectedCallback(): void {
+    this.#reload();
+  }
+
+  disconnectedCallback(): void {
+    this.#loading?.abort();
+    this.#loading = null;
+  }
+
+  attributeChangedCallback(): void {
+    if (this.#loading) this.#reload();
+  }
+
+  #reload(): void {
+    this.#loading?.abort();
+    const { signal } = (this.#loading = new AbortController());
+    document.addEventListener(loginEvent, () => this.#reload(), { signal });
+    this.load(signal).catch((error) => signal.aborted || this.#showFailure(error));
+  }
+
+  /** #showFailure offers a login for what is not found, because the server hides what a caller may not read. */
+  #showFailure(error: unknown): void {
+    const box = errorBox();
+    const logIn = () => this.logIn().catch((failure) => fill(box, sentence(failure)));
+    const mayBeHidden = error instanceof Problem && [401, 403, 404].includes(error.status);
+    fill(this, box, error instanceof Problem &&
+      make("p", {}, mayBeHidden ? button("Log in", logIn) : button("Try again", () => this.#reload())));
+    fill(box, sentence(error), mayBeHidden && " You may have to log in to see it.");
+  }
+}

@@ -1,0 +1,197 @@
+// <consort-form code="NAME" values='{"name": "value"}'>: the form of a code, followed by the jobs that it has started.
+
+import { size } from "../script/upload";
+import { button, errorBox, fill, make, sentence } from "./dom";
+import { LiveElement } from "./element";
+import { type Field, inputField, parameterField } from "./fields";
+import { type Outline, readOutline } from "./outline";
+import { call, logIn, logOut, Problem, upload, user } from "./session";
+
+/** The server is asked before files of this size are sent: a browser may not read a refusal while it sends. */
+const largeFiles = 2 ** 20;
+
+export class FormElement extends LiveElement {
+  static observedAttributes = ["code", "values"];
+
+  #fields: Field[] = [];
+  /** Values of the attribute that have no field, such as resources. The server knows whether they are valid. */
+  #others: Record<string, string[]> = {};
+  /** The attributes from which the fields were made. A login keeps the fields, with all that the user has entered. */
+  #madeFrom = "";
+  #needsLogin = false;
+  /** The idempotency key. It stays the same until a field changes, so a retry cannot start a second job. */
+  #key = "";
+  #sending: AbortController | null = null;
+
+  readonly #form = make("form", { noValidate: true, onsubmit: (e) => this.#run(e), oninput: () => (this.#key = "") });
+  readonly #problems = errorBox();
+  readonly #submit = make("button", { type: "submit" });
+  readonly #progress = make("span");
+  readonly #account = make("p", { className: "consort-account" });
+  readonly #jobs = make("div");
+
+  protected async load(signal: AbortSignal): Promise<void> {
+    const code = this.getAttribute("code");
+    if (!code) throw new Error('<consort-form> needs the name of a code, as in code="periodogram"');
+    const outline = await readOutline(code, signal).catch(async (error) => {
+      if (error.status !== 404 || !user()) throw error;
+      return { ...(await readOutline(code, signal, true)), CanRun: false }; // the token is for other codes
+    });
+    signal.throwIfAborted();
+
+    const source = `${code} ${this.getAttribute("values")}`;
+    if (source !== this.#madeFrom) this.#makeFields(outline);
+    this.#madeFrom = source;
+    this.#showAccount(outline);
+    if (this.#form.parentNode !== this) fill(this, this.#form, this.#jobs);
+  }
+
+  protected logIn(): Promise<string> {
+    return logIn([this.getAttribute("code") ?? ""]);
+  }
+
+  #makeFields(outline: Outline): void {
+    const common = [...(outline.Inputs ?? []).map(inputField), ...(outline.Common ?? []).map(parameterField)];
+    const advanced = (outline.Advanced ?? []).map(parameterField);
+    this.#fields = [...common, ...advanced];
+    this.#key = "";
+    this.#setValues();
+
+    this.#form.ariaLabel = outline.Title;
+    fill(this.#problems);
+    fill(this.#form,
+      make("p", { className: "consort-title" }, make("strong", {}, outline.Title)),
+      outline.Description && make("p", { className: "consort-description" }, outline.Description),
+      outline.Closed && make("p", { className: "consort-error" }, outline.Closed),
+      ...common.map((field) => field.element),
+      advanced.length > 0 && make("details", { open: advanced.some((field) => field.changed()) },
+        make("summary", {}, "Advanced"), ...advanced.map((field) => field.element)),
+      this.#problems, make("p", {}, this.#submit, " ", this.#progress), this.#account);
+  }
+
+  #setValues(): void {
+    this.#others = {};
+    for (const [name, values] of readValues(this.getAttribute("values") ?? "{}")) {
+      const field = this.#field(name);
+      if (field) field.control.set(values);
+      else this.#others[name] = values;
+    }
+  }
+
+  #field(name: string): Field | undefined {
+    return this.#fields.find((field) => field.about.Name.toLowerCase() === name.toLowerCase());
+  }
+
+  #showAccount({ Name, CanRun, CanLogin }: Outline): void {
+    const failed = (error: unknown) => this.#showProblems(error);
+    this.#needsLogin = !CanRun;
+    fill(this.#submit, CanRun ? `Run ${Name}` : `Log in and run ${Name}`);
+    if (user()) {
+      fill(this.#account, `Logged in as ${user()}. `, button("Log out", () => logOut().catch(failed)));
+    } else if (CanRun && CanLogin) {
+      fill(this.#account, "You are not logged in, so everybody can see, change and delete this job. ",
+        button("Log in", () => this.logIn().catch(failed)));
+    } else {
+      fill(this.#account);
+    }
+  }
+
+  async #run(event: SubmitEvent): Promise<void> {
+    event.preventDefault();
+    if (this.#sending) return;
+    const sending = (this.#sending = new AbortController());
+    this.#showProblems(null);
+    try {
+      if (this.#needsLogin) await this.logIn();
+      this.#showJob(await this.#create(sending));
+    } catch (error) {
+      if (!sending.signal.aborted) this.#showProblems(error);
+    } finally {
+      this.#sending = null;
+      fill(this.#progress);
+    }
+  }
+
+  async #create(sending: AbortController): Promise<{ id: string; warnings?: string[] }> {
+    const definition = this.getAttribute("code");
+    const body = new FormData();
+    body.append("request", JSON.stringify({ definition, values: this.#values(), run: true }));
+    const files = [];
+    for (const { about, control } of this.#fields) {
+      for (const file of control.files?.() ?? []) {
+        body.append(about.Name, file);
+        files.push({ input: about.Name, name: file.name, size: file.size });
+      }
+    }
+
+    const bar = make("progress", { ariaLabel: "Upload" });
+    const amount = make("span");
+    const { signal } = sending;
+    fill(this.#progress, bar, " ", amount, " ", button("Cancel", () => sending.abort()));
+    if (files.reduce((sum, file) => sum + file.size, 0) >= largeFiles) {
+      await call("/api/v1/uploads/check", { method: "POST", body: JSON.stringify({ definition, files }), signal });
+    }
+    this.#key ||= crypto.getRandomValues(new Uint32Array(4)).join("-");
+    const answer = await upload("/api/v1/jobs", body, this.#key, signal, (value, max) => {
+      Object.assign(bar, { max, value });
+      fill(amount, `${size(value)} of ${size(max)}`);
+    });
+    this.#key = "";
+    return answer.json();
+  }
+
+  #values(): Record<string, string[]> {
+    const all = { ...this.#others };
+    for (const field of this.#fields) {
+      const values = field.changed();
+      if (values?.length === 0 && field.element.querySelector("[type=checkbox]")) {
+        // A request cannot say "none": the job would get the default.
+        throw new Problem("", 0, [{ name: field.about.Name, message: "needs at least one" }]);
+      }
+      if (values?.length) all[field.about.Name] = values;
+    }
+    return all;
+  }
+
+  #showJob(job: { id: string; warnings?: string[] }): void {
+    const element = Object.assign(document.createElement("consort-job"), { id: job.id, tabIndex: -1 });
+    const warnings = (job.warnings ?? []).map((text) => make("p", { className: "consort-error" }, sentence(text)));
+    if (!this.dispatchEvent(new CustomEvent("consort-created", { detail: job, bubbles: true, cancelable: true }))) {
+      return fill(this.#problems, ...warnings);
+    }
+    this.#jobs.prepend(...warnings, element);
+    element.focus();
+  }
+
+  /** #showProblems shows each problem at its field, and the others above the button. null removes all. */
+  #showProblems(error: unknown): void {
+    const named = error instanceof Problem ? error.errors : [];
+    for (const field of this.#fields) {
+      field.showError(named.filter((e) => this.#field(e.name ?? "") === field).map((e) => sentence(e.message)).join(" "));
+    }
+    const others = named.filter((e) => !this.#field(e.name ?? ""))
+      .map((e) => (e.name ? `${e.name}: ${e.message}` : sentence(e.message)));
+    if (error && named.length === 0) {
+      const hasEnded = error instanceof Problem && error.status === 401;
+      others.push(hasEnded ? "Your login has ended, so no job was started. Log in again." : sentence(error));
+    }
+    fill(this.#problems, ...others.map((text) => make("p", {}, text)));
+    this.#fields.find((field) => named.some((e) => this.#field(e.name ?? "") === field))?.focus();
+  }
+}
+
+/** readValues reads the attribute values. Numbers keep their digits, which JavaScript would round. */
+function readValues(json: string): [string, string[]][] {
+  const isPlain = (value: unknown) => ["string", "boolean", "number"].includes(typeof value);
+  try {
+    const values = JSON.parse(json, (_, value, context?: { source?: string }) =>
+      typeof value === "number" ? (context?.source ?? value) : value);
+    const all = Object.entries(values).map(([name, value]): [string, unknown[]] => [name, [value].flat()]);
+    if (values.constructor === Object && all.every(([, list]) => list.every(isPlain))) {
+      return all.map(([name, list]) => [name, list.map(String)]);
+    }
+  } catch {
+    // The message below has an example, which helps more than that of the parser.
+  }
+  throw new Error(`the attribute values of <consort-form> must be a JSON object, as in values='{"radius": 2}'`);
+}

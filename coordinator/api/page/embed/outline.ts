@@ -1,0 +1,36 @@
+// What the server says about a code: the type outline of package codeform.
+
+import { call } from "./session";
+
+export interface Outline {
+  Name: string;
+  Title: string;
+  Description: string;
+  Inputs: Input[] | null;
+  Common: Parameter[] | null;
+  Advanced: Parameter[] | null;
+  Results: { Name: string; Title: string; About: string; Shown: boolean }[] | null;
+  Closed: string;
+  CanRun: boolean;
+  CanLogin: boolean;
+  Phases: Record<string, string>;
+}
+
+export interface Described { Name: string; Title: string; About: string; Required: boolean }
+
+export interface Input extends Described { Accept: string; Many: boolean; Upload: boolean; Reference: string }
+
+export interface Parameter extends Described {
+  Kind: "text" | "area" | "lines" | "password" | "select" | "boxes" | "check";
+  Unit: string;
+  Value: string;
+  Fallback: string;
+  Mode: string;
+  Long: boolean;
+  Choices: { Value: string; Title: string; Chosen: boolean }[] | null;
+}
+
+/** readOutline returns the outline of NAME or NAME@VERSION. */
+export async function readOutline(code: string, signal: AbortSignal, anonymous = false): Promise<Outline> {
+  return (await call(`/embed/codes/${encodeURIComponent(code)}`, { signal }, anonymous)).json();
+}

@@ -1,0 +1,139 @@
+package codeform
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
+	"consort/coordinator/definitions"
+	"consort/shared/definition"
+	"consort/shared/uws"
+)
+
+// outline is what the empty form of a code shows. embed.js gets it as JSON, so it needs to know nothing about types and
+// their rules. Script and server come from one program, so this is no part of the API.
+type outline struct {
+	Name, Version, Title, Description, Doc string
+
+	Inputs           []outlineInput
+	Common, Advanced []field // parameters
+	Results          []outlineResult
+	Cite             []link
+	Closed           string // why the code takes no new jobs, or should not be used
+
+	CanRun   bool              // the caller may create jobs
+	CanLogin bool              // the server has users
+	Phases   map[string]string // their words
+	Address  string            // of the request, to return to it after a login
+	Root     string
+}
+
+type outlineInput struct {
+	Name, Title, About, Accept string
+	Required, Many             bool
+	Upload                     bool
+	Reference                  string // label of the field for files that are not uploaded; "": there is none
+}
+
+type outlineResult struct {
+	Name, Title, About string
+	Shown              bool // if it is a picture or a short text
+}
+
+// getOutline answers with the outline of a code.
+func (h *Handlers) getOutline(c *fiber.Ctx) error {
+	o, err := h.readOutline(c)
+	if err != nil {
+		return err
+	}
+	o.Phases = map[string]string{}
+	for _, phase := range uws.Phases {
+		o.Phases[string(phase)] = page.PhaseWord(string(phase))
+	}
+	return c.JSON(o)
+}
+
+// sendDescription shows a code to somebody who must log in to run it.
+func (h *Handlers) sendDescription(c *fiber.Ctx) error {
+	o, err := h.readOutline(c)
+	if errors.Is(err, definitions.ErrNotFound) {
+		return auth.ErrUnauthenticated // it may be restricted
+	}
+	if err != nil {
+		return err
+	}
+	o.Root, o.Address = page.Root(c), page.Address(c)
+	return h.pages.Send(c, "description", page.Page{Title: o.Title, Section: "codes", Content: o})
+}
+
+// readOutline returns the outline of the code in the path.
+func (h *Handlers) readOutline(c *fiber.Ctx) (*outline, error) {
+	ref, err := request.Param(c, "code")
+	if err != nil {
+		return nil, err
+	}
+	user := request.Principal(c)
+	published, err := h.Definitions.Find(user, ref)
+	if err != nil {
+		return nil, err
+	}
+
+	d := published.Definition
+	o := &outline{
+		Name: d.Name, Version: d.Version, Title: d.Title, Description: d.Description, Doc: d.Doc,
+		Closed:   cmp.Or(published.Closed, published.Record.Notice()),
+		CanRun:   h.Guard.Allow(user, auth.CreateJob, auth.Definition(d.Name)) == nil,
+		CanLogin: request.GetInfo(c).CanLogin,
+	}
+	o.addFields(&codeForm{Handlers: h, code: d})
+	for _, out := range d.Outputs {
+		o.Results = append(o.Results, outlineResult{
+			Name: out.Name, Title: cmp.Or(out.Title, out.Name), About: out.Description,
+			Shown: out.Main || out.Usage == "Preview",
+		})
+	}
+	for _, id := range d.Cite {
+		o.Cite = append(o.Cite, citation(id))
+	}
+	return o, nil
+}
+
+func (o *outline) addFields(f *codeForm) {
+	for i := range f.code.Inputs {
+		in := &f.code.Inputs[i]
+		o.Inputs = append(o.Inputs, outlineInput{
+			Name: in.Name, Title: cmp.Or(in.Title, in.Name), About: aboutInput(in), Accept: accept(in.ContentType),
+			Required: in.Required, Many: in.Multiplicity.Many(),
+			Upload: slices.Contains(in.From, definition.FromUpload), Reference: referenceLabel(in),
+		})
+	}
+	for i := range f.code.Parameters {
+		p := &f.code.Parameters[i]
+		shown := f.parameterField(new(answers), p, "")
+		shown.Title = cmp.Or(p.Title, p.Name)
+		if p.Group == "advanced" {
+			o.Advanced = append(o.Advanced, shown)
+		} else {
+			o.Common = append(o.Common, shown)
+		}
+	}
+	slices.SortStableFunc(o.Common, func(x, y field) int { return order(y.Required) - order(x.Required) })
+}
+
+// referenceLabel names the most usual way to give a file of an input without an upload.
+func referenceLabel(in *definition.Input) string {
+	switch {
+	case slices.Contains(in.From, definition.FromID):
+		return "Identifier"
+	case slices.Contains(in.From, definition.FromURL):
+		return "URL"
+	case slices.Contains(in.From, definition.FromJob):
+		return "Result of a job, as consort:JOB/RESULT"
+	}
+	return ""
+}

@@ -1,0 +1,135 @@
+package web
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/accounts"
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/page"
+	"consort/coordinator/api/request"
+	"consort/coordinator/auth"
+	"consort/coordinator/definitions"
+	"consort/coordinator/state"
+)
+
+// portalLoginPath is opened in a window by the page of a portal. The token goes back in a message from window to
+// window, so it is in no address.
+const portalLoginPath = "/login/portal"
+
+// portalPage asks a user whether the page of a portal may run codes for them.
+type portalPage struct {
+	Action, Origin, User string
+	Codes                []portalCode
+	Names                string   // of the codes, with commas
+	LeftOut              []string // what the portal asks for, but the user cannot give
+	Life                 string
+	Grant                string // JSON of a portalGrant, after the user has agreed
+}
+
+type portalCode struct{ Name, Title string }
+
+// portalGrant is what the page of a portal gets.
+type portalGrant struct {
+	Token   string    `json:"token"`
+	User    string    `json:"user"`
+	Codes   []string  `json:"codes"`
+	Expires time.Time `json:"expires"`
+}
+
+// getPortalLogin takes the origin of the page, and lists with commas: codes, and jobs whose codes the page needs.
+func (h *Handlers) getPortalLogin(c *fiber.Ctx) error {
+	p, err := h.newPortalPage(c, c.Query("origin"), c.Query("codes"), c.Query("jobs"))
+	if err != nil {
+		return err
+	}
+	return h.sendPortalPage(c, p)
+}
+
+func (h *Handlers) postPortalLogin(c *fiber.Ctx) error {
+	var origin, codes string
+	if err := takeFields(c, map[string]*string{"origin": &origin, "codes": &codes}); err != nil {
+		return err
+	}
+	p, err := h.newPortalPage(c, origin, codes, "")
+	if err != nil {
+		return err
+	}
+
+	grant := portalGrant{User: p.User, Codes: splitList(p.Names)}
+	grant.Token, grant.Expires, err = h.Accounts.NewPortalToken(request.Context(c), request.Principal(c), origin,
+		grant.Codes)
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(grant)
+	if err != nil {
+		return fmt.Errorf("encode the token of a portal: %w", err)
+	}
+	p.Grant = string(data)
+	return h.sendPortalPage(c, p)
+}
+
+func (h *Handlers) sendPortalPage(c *fiber.Ctx, p *portalPage) error {
+	return h.pages.Send(c, "portal", page.Page{Title: "Allow a portal", Section: "login", Content: p, KeepsOpener: true})
+}
+
+// newPortalPage checks what a portal asks for. It leaves out the codes that the user cannot run, so that the portal's
+// other forms work.
+func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*portalPage, error) {
+	user, asked, jobIDs := request.Principal(c), splitList(codes), splitList(jobs)
+	switch n := len(asked) + len(jobIDs); {
+	case !slices.Contains(h.Origins, origin):
+		return nil, &httperror.Error{Status: http.StatusForbidden, Code: "foreign-origin", Message: fmt.Sprintf(
+			"the page at %.200q cannot use this server, because the operator has not listed it in origins", origin)}
+	case n == 0 || n > state.MaxTokenCodes:
+		return nil, httperror.BadRequest(fmt.Sprintf("the portal must ask for 1 to %d codes", state.MaxTokenCodes))
+	}
+	if err := h.Accounts.AllowPortalToken(user, nil); err != nil {
+		return nil, err // the login page leads back to this one
+	}
+
+	p := &portalPage{
+		Action: page.Root(c) + portalLoginPath, Origin: origin, User: user.Name, Life: page.Duration(accounts.PortalTokenLife),
+	}
+	for _, id := range jobIDs {
+		if j, err := h.Jobs.Head(request.Context(c), user, "", id); err == nil && j.Owner == user.Name {
+			asked = append(asked, j.Definition)
+		} else {
+			p.LeftOut = append(p.LeftOut, "the job "+id)
+		}
+	}
+	return p, h.addPortalCodes(p, user, asked)
+}
+
+func (h *Handlers) addPortalCodes(p *portalPage, user auth.Principal, asked []string) error {
+	var names []string
+	for _, ref := range asked {
+		d, err := h.Definitions.Find(user, ref)
+		switch {
+		case err != nil && !errors.Is(err, definitions.ErrNotFound):
+			return err
+		case err != nil || h.Accounts.AllowPortalToken(user, []string{d.Record.Name}) != nil:
+			p.LeftOut = append(p.LeftOut, ref)
+		case !slices.Contains(names, d.Record.Name):
+			names = append(names, d.Record.Name)
+			p.Codes = append(p.Codes, portalCode{d.Record.Name, d.Definition.Title})
+		}
+	}
+	if p.Names = strings.Join(names, ","); names == nil {
+		return httperror.NotFound(fmt.Sprintf("the portal asks for %.300s, which you cannot use as %s, or which does not "+
+			"exist here", strings.Join(p.LeftOut, ", "), user.Name))
+	}
+	return nil
+}
+
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
+}
