@@ -75,6 +75,15 @@ var changes = map[route][]string{
 	{"POST", "/account/tokens"}:                   {"name=mine&scope=all&days=0"}, // refused: a new token of the caller is a change, too
 	{"POST", "/jobs/:id/run"}:                     {""},
 
+	{"POST", "/api/v1/jobs"}: {
+		`{"definition":"trial","values":{"data":"consort:JOB/answer"}}`, `{"definition":"MARK-code"}`,
+	},
+	{"PATCH", "/api/v1/jobs/:id"}:       {`{"values":{"text":"stolen"}}`, `{"settings":{"RUNID":"stolen"}}`},
+	{"DELETE", "/api/v1/jobs/:id"}:      {""},
+	{"POST", "/api/v1/jobs/:id/run"}:    {""},
+	{"POST", "/api/v1/jobs/:id/abort"}:  {""},
+	{"POST", "/api/v1/jobs/:id/repeat"}: {`{"values":{"password":null}}`},
+
 	{"POST", "/api/v1/sweeps"}: {
 		`{"name":"x","definition":"trial","each":[{"name":"data","text":"consort:JOB/answer"}]}`,
 		`{"name":"x","definition":"trial","each":[{"name":"data","text":"sweep:NAME:MARK-sweep/answer"}]}`,
@@ -179,7 +188,7 @@ func TestEventsOfOthers(t *testing.T) {
 	alice, bob := w.owners[0], w.owners[1]
 	b := coordtest.NewBrowser(t, w.Node).Login(bob.token)
 	for _, r := range w.routes {
-		if r.method != http.MethodGet || !strings.HasSuffix(r.path, "/live") {
+		if r.method != http.MethodGet || !r.isStream() {
 			continue
 		}
 		for _, path := range w.paths(r, alice) {

@@ -49,6 +49,10 @@ type privacy struct {
 
 type route struct{ method, path string }
 
+func (r route) isStream() bool {
+	return strings.HasSuffix(r.path, "/live") || r.path == "/api/v1/events"
+}
+
 func newPrivacy(t *testing.T) *privacy {
 	w := startPrivacy(t)
 	for _, o := range w.owners {
@@ -364,7 +368,7 @@ func (w *privacy) read(t *testing.T, o, asker *owner) {
 // requests returns the addresses that may show something of o.
 func (w *privacy) requests(o *owner) (all []string) {
 	for _, r := range w.routes {
-		if r.method != http.MethodGet || strings.HasSuffix(r.path, "live") || strings.HasSuffix(r.path, "png") {
+		if r.method != http.MethodGet || r.isStream() || strings.HasSuffix(r.path, "png") {
 			continue // streams have their own test, and images show what provsvg has
 		}
 		queries := o.queries

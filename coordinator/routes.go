@@ -26,12 +26,13 @@ import (
 
 // routes returns the routes of all APIs and pages.
 func (s *Server) routes(guard *auth.Guard) ([]api.RouteGroup, error) {
-	pages, err := s.pages(guard)
-	return append(s.apis(guard, s.Provenance), pages...), err
+	feeds := live.New(s.hub)
+	pages, err := s.pages(guard, feeds)
+	return append(s.apis(guard, s.Provenance, feeds), pages...), err
 }
 
 // apis returns the routes for programs.
-func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.RouteGroup {
+func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *live.Feeds) []api.RouteGroup {
 	authority := func() string {
 		_, authority := s.cluster()
 		return authority
@@ -48,6 +49,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service) []api.Rout
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
+			Guard: guard, Hub: s.hub, Feeds: feeds,
 		}),
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
 		apisites.New(apisites.Config{
@@ -65,8 +67,7 @@ func (s *Server) backups(guard *auth.Guard) *backup.Service {
 }
 
 // pages returns the routes for browsers.
-func (s *Server) pages(guard *auth.Guard) ([]api.RouteGroup, error) {
-	feeds := live.New(s.hub)
+func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, error) {
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.openID(), Logger: s.cfg.Logger.With("part", "pages"),

@@ -59,7 +59,7 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 	case strings.HasPrefix(path, "/api/v1/"), strings.Contains(c.Get(fiber.HeaderAccept), userapi.ProblemType):
 		return sendJSON(c, userapi.ProblemType, userapi.Problem{
 			Type: "about:blank", Title: http.StatusText(f.Status), Status: f.Status,
-			Detail: f.Message, Code: f.Code, RequestID: request.ID(c),
+			Detail: f.Message, Code: f.Code, RequestID: request.ID(c), Errors: httperror.FieldProblems(err),
 		})
 	}
 	c.Set(fiber.HeaderContentType, fiber.MIMETextPlainCharsetUTF8)

@@ -50,11 +50,3 @@ func (s *Service) PrepareFailed(
 func (s *Service) StoreSecret(ctx context.Context, name string, values []string) (*command.Parameter, error) {
 	return s.encrypt(ctx, &command.Parameter{Name: name, Values: values})
 }
-
-// BeginWait counts a waiting request of p until end is called. It fails with ErrBusy if too many wait.
-func (s *Service) BeginWait(p auth.Principal) (end func(), err error) {
-	if !s.waiters.enter(p.Owner()) {
-		return nil, ErrBusy
-	}
-	return func() { s.waiters.leave(p.Owner()) }, nil
-}

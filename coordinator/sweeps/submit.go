@@ -78,11 +78,8 @@ func (s *Service) checkNameIsUsable(p auth.Principal, name string) error {
 }
 
 func checkSettingFields(settings map[string][]string) error {
-	for field := range settings {
-		if !slices.Contains(setting.Fields(), field) {
-			return fmt.Errorf("%w: unknown setting %.64q; the settings are %s", command.ErrInvalid, field,
-				strings.Join(setting.Fields(), ", "))
-		}
+	if _, err := setting.FromFields(settings); err != nil {
+		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	return nil
 }

@@ -97,37 +97,26 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, name string) (*She
 	return s.sheet(r.Id)
 }
 
-// Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait.
+// Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait. With the version
+// 0, it waits until the sweep has ended.
 func (s *Service) Wait(
 	ctx context.Context, p auth.Principal, name string, version uint64, timeout time.Duration,
 ) (*Sheet, error) {
-	r, err := s.find(ctx, p, name, auth.ReadJob)
+	first, err := s.Head(ctx, p, name)
 	if err != nil {
 		return nil, err
 	}
-	end, err := s.cfg.Jobs.BeginWait(p)
+	err = s.cfg.Jobs.WaitUntil(ctx, p, first.Id, timeout, func() (bool, error) {
+		r, err := s.Head(ctx, p, first.Id)
+		if err != nil {
+			return false, err
+		}
+		return version != 0 && r.Version != version || version == 0 && !r.HasWork(), nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer end()
-	sub := s.cfg.Hub.Subscribe(watch.Job(r.Id))
-	defer sub.Close()
-
-	timer := time.NewTimer(min(timeout, jobs.MaxWait))
-	defer timer.Stop()
-	for {
-		sheet, err := s.Open(ctx, p, r.Id)
-		if err != nil || sheet.Record.Version != version || sub.Closed() {
-			return sheet, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-timer.C:
-			return s.Open(ctx, p, r.Id)
-		case <-sub.C():
-		}
-	}
+	return s.Open(ctx, p, first.Id)
 }
 
 // List returns up to limit sweeps that were created before a time, the newest first: those of p, and those shared with

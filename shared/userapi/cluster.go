@@ -16,8 +16,8 @@ type Cluster struct {
 	SeenBy   string   `json:"seenBy"` // id of the node that answers
 	Level    uint32   `json:"level"`  // feature level
 	Nodes    []Node   `json:"nodes"`
-	Files    *Files   `json:"files"`    // null while they are counted for the first time
-	Problems []string `json:"problems"` // what the operator should know, in sentences
+	Files    *Files   `json:"files" jsonschema:"nullable"` // null while they are counted for the first time
+	Problems []string `json:"problems"`                    // what the operator should know, in sentences
 }
 
 // Node is a member of the cluster. If it does not answer, the values are those of its last answer.
@@ -28,8 +28,8 @@ type Node struct {
 	Leader    bool     `json:"leader"`
 	Voter     bool     `json:"voter"`
 	Reachable bool     `json:"reachable"`
-	Contact   *float64 `json:"contact"` // seconds since its last answer; null: none since the start of SeenBy
-	Applied   uint64   `json:"applied"` // index of the last entry in its state
+	Contact   *float64 `json:"contact" jsonschema:"nullable"` // seconds since its last answer; null: none since the start of SeenBy
+	Applied   uint64   `json:"applied"`                       // index of the last entry in its state
 	Version   string   `json:"version"`
 	Level     uint32   `json:"level"` // the highest feature level that it knows
 	Free      uint64   `json:"free"`  // bytes on its disk

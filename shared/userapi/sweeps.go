@@ -9,12 +9,12 @@ import (
 //
 // A value of an input is a URL, consort:JOB/RESULT, sweep:NAME/RESULT, or "@" and a key of Files.
 type SubmitSweep struct {
-	Name       string              `json:"name"`
-	Definition string              `json:"definition"`         // name, or name@version
-	Values     map[string][]string `json:"values,omitempty"`   // of all rows: parameters, inputs and resources
-	Settings   map[string][]string `json:"settings,omitempty"` // by their fields of UWS, such as EXECUTIONDURATION
-	Each       []Each              `json:"each,omitempty"`     // there is a row for every combination
-	Rows       *RowsTable          `json:"rows,omitempty"`     // each is combined with Each
+	Name       string     `json:"name"`
+	Definition string     `json:"definition"`         // name, or name@version
+	Values     Fields     `json:"values,omitempty"`   // of all rows: parameters, inputs and resources
+	Settings   Fields     `json:"settings,omitempty"` // by their fields of UWS, such as EXECUTIONDURATION
+	Each       []Each     `json:"each,omitempty"`     // there is a row for every combination
+	Rows       *RowsTable `json:"rows,omitempty"`     // each is combined with Each
 
 	Files map[string]SweepFile `json:"files,omitempty"` // by their paths; they were uploaded before
 
@@ -177,10 +177,10 @@ type SweepRows struct {
 
 // RetrySweep is the body of POST /api/v1/sweeps/{name}/retry. It gives new jobs to the rows that did not complete.
 type RetrySweep struct {
-	Where    []string            `json:"where,omitempty"`    // NAME=VALUE, NAME<VALUE or NAME>VALUE; all must be true
-	Values   map[string][]string `json:"values,omitempty"`   // other parameters and resources for these rows
-	Settings map[string][]string `json:"settings,omitempty"` // likewise
-	Key      string              `json:"-"`                  // as in SubmitSweep
+	Where    []string `json:"where,omitempty"`    // NAME=VALUE, NAME<VALUE or NAME>VALUE; all must be true
+	Values   Fields   `json:"values,omitempty"`   // other parameters and resources for these rows
+	Settings Fields   `json:"settings,omitempty"` // likewise
+	Key      string   `json:"-"`                  // as in SubmitSweep
 }
 
 // KeepSweep is the body of PUT /api/v1/sweeps/{name}/destruction.

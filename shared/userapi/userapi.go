@@ -1,7 +1,8 @@
 // Package userapi has the types of the JSON API at /api/v1, and the client that the command line uses.
 //
-// The client creates, runs, aborts and deletes jobs through UWS (see package uws). For everything else, such as logs,
-// sites and provenance, it uses the JSON API.
+// The client creates, runs, aborts and deletes jobs through UWS (see package uws), which all releases have. For
+// everything else, such as logs, sites and provenance, it uses the JSON API. The comments of the types are also those of
+// the OpenAPI document.
 package userapi
 
 import (
@@ -110,7 +111,7 @@ type Error struct {
 // Values.
 type Parameter struct {
 	Name    string   `json:"name"`
-	Values  []string `json:"values"`
+	Values  []string `json:"values" jsonschema:"nullable"`
 	Default bool     `json:"default,omitempty"`
 	Secret  bool     `json:"secret,omitempty"`
 	Unit    string   `json:"unit,omitempty"`
@@ -319,6 +320,8 @@ type Problem struct {
 	Detail    string `json:"detail"`
 	Code      string `json:"code"` // not-found, forbidden, illegal-phase, invalid, conflict, too-large, busy, unknown …
 	RequestID string `json:"requestId,omitempty"`
+
+	Errors []FieldProblem `json:"errors,omitempty"` // for the code invalid: each wrong or missing value
 
 	// RetryAfter is the value of the header Retry-After. Only clients set it.
 	RetryAfter time.Duration `json:"-"`

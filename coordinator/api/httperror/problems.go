@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/userapi"
 )
 
 // Problems returns what a form shows of an error. A problem without a name is about the whole form.
@@ -20,4 +21,14 @@ func Problems(err error) []definition.Problem {
 	}
 	text := strings.TrimPrefix(Classify(err).Message, command.ErrInvalid.Error()+": ")
 	return []definition.Problem{{Why: text}}
+}
+
+// FieldProblems returns the problems of an error that are about one field of a request.
+func FieldProblems(err error) (all []userapi.FieldProblem) {
+	for _, p := range Problems(err) {
+		if p.Name != "" {
+			all = append(all, userapi.FieldProblem{Name: p.Name, Message: p.Why})
+		}
+	}
+	return all
 }

@@ -25,9 +25,9 @@ type Source struct {
 const (
 	// minPause is the shortest time between two updates of a page.
 	minPause = 500 * time.Millisecond
-	// pauseFactor limits the load: after making the parts, a feed pauses this many times as long as that took, at most
+	// PauseFactor limits the load: after making the parts, a feed pauses this many times as long as that took, at most
 	// maxPause.
-	pauseFactor    = 20
+	PauseFactor    = 20
 	maxPause       = 5 * time.Second
 	defaultRefresh = 30 * time.Second
 )
@@ -102,7 +102,7 @@ func (d *feed) run(ctx context.Context, hub *watch.Hub, s Source) {
 			err = context.Canceled
 		}
 		d.publish(parts, err)
-		if err != nil || retry.Sleep(ctx, min(max(minPause, pauseFactor*time.Since(begun)), maxPause)) != nil {
+		if err != nil || retry.Sleep(ctx, min(max(minPause, PauseFactor*time.Since(begun)), maxPause)) != nil {
 			return
 		}
 		select {

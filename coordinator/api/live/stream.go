@@ -20,12 +20,13 @@ const (
 	maxStreams = 20
 	// maxAnonymousStreams is the same for all anonymous users together.
 	maxAnonymousStreams = 1000
-	// heartbeat keeps proxies from closing a stream without events.
-	heartbeat = 15 * time.Second
+	// Heartbeat keeps proxies from closing a stream without events.
+	Heartbeat = 15 * time.Second
 	// streamTime is how long a stream lasts. Then the browser connects again, and its user's rights are checked again.
 	streamTime = 5 * time.Minute
 
-	eventStream = "text/event-stream"
+	// EventStream is the media type of server-sent events.
+	EventStream = "text/event-stream"
 )
 
 // Stream answers with the updates of a page, as server-sent events. fingerprint is that of the parts that the page has.
@@ -35,12 +36,22 @@ func (f *Feeds) Stream(c *fiber.Ctx, s Source, fingerprint string) error {
 			Status: http.StatusForbidden, Code: "foreign-origin", Message: "pages of other origins cannot follow this one",
 		}
 	}
+	s.Key = fmt.Sprintf("%#v %q %s", request.Principal(c), request.Base(c), s.Key) // never share between users
+	return f.Open(c, func(ctx context.Context, w *bufio.Writer, flush func() error) {
+		used := f.join(ctx, s)
+		defer f.leave(s.Key, used)
+		send(ctx, w, flush, used, fingerprint)
+	})
+}
+
+// Open answers with a stream of server-sent events, within the limits of the user. write must not use the request. It
+// returns when ctx ends or flush fails.
+func (f *Feeds) Open(c *fiber.Ctx, write func(ctx context.Context, w *bufio.Writer, flush func() error)) error {
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	if c.Method() == fiber.MethodHead {
-		c.Set(fiber.HeaderContentType, eventStream)
+		c.Set(fiber.HeaderContentType, EventStream)
 		return nil
 	}
-	s.Key = fmt.Sprintf("%#v %q %s", request.Principal(c), request.Base(c), s.Key) // never share between users
 	user := request.Principal(c).Name
 	if !f.enter(user) {
 		return jobs.ErrBusy
@@ -48,23 +59,20 @@ func (f *Feeds) Stream(c *fiber.Ctx, s Source, fingerprint string) error {
 	ctx, stop := request.ClientContext(c)
 	c.Set("X-Accel-Buffering", "no") // for nginx
 
-	return response.Stream(c, eventStream, func(w *bufio.Writer, flush func() error) {
+	return response.Stream(c, EventStream, func(w *bufio.Writer, flush func() error) {
 		defer f.exit(user)
 		defer stop()
 		ctx, cancel := context.WithTimeout(ctx, streamTime)
 		defer cancel()
-
-		used := f.join(ctx, s)
-		defer f.leave(s.Key, used)
-		send(ctx, w, flush, used, fingerprint)
+		_, _ = w.WriteString("retry: 2000\n\n") // errors of w appear in flush
+		write(ctx, w, flush)
 	})
 }
 
 // send writes the updates of a feed until ctx ends, the client disconnects or the feed fails.
 func send(ctx context.Context, w *bufio.Writer, flush func() error, used *feed, fingerprint string) {
-	tick := time.NewTicker(heartbeat)
+	tick := time.NewTicker(Heartbeat)
 	defer tick.Stop()
-	_, _ = w.WriteString("retry: 2000\n\n") // errors of w appear in flush
 	for version := 0; ; {
 		data, newest, changed, err := used.next(version, fingerprint)
 		if err != nil {

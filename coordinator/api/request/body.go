@@ -14,6 +14,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/shared/userapi"
 )
 
 // Limits for slow clients.
@@ -125,7 +126,10 @@ func JSON(c *fiber.Ctx, limit int64, v any) error {
 func jsonProblem(err error) string {
 	var syntax *json.SyntaxError
 	var wrong *json.UnmarshalTypeError
+	var field userapi.FieldError
 	switch {
+	case errors.As(err, &field):
+		return field.Error()
 	case errors.As(err, &syntax):
 		return fmt.Sprintf("it is malformed at byte %d", syntax.Offset)
 	case errors.As(err, &wrong) && wrong.Field == "":

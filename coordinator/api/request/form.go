@@ -23,6 +23,9 @@ type Limits struct {
 	Value int64 // bytes of one value
 	File  int64 // bytes of one file
 	Files int   // number of files
+
+	// Document is the name of a part that is a field even if it has a file name.
+	Document string
 }
 
 // FormLimits returns the limits for forms that create or change jobs.

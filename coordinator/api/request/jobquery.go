@@ -8,17 +8,32 @@ import (
 	"time"
 
 	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/route"
 	"consort/coordinator/jobs"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 	typed "consort/shared/value"
 )
 
-// JobQueryNames are the parameters of a list of jobs, in the JSON API and on the page.
-var JobQueryNames = []string{
-	"label", "search", "param", "input", "definition", "phase", "site", "owner", "shared", "after", "before",
-	"limit", "cursor",
+// JobQueryParameters are the parameters of a list of jobs, in the JSON API and on the page.
+var JobQueryParameters = []route.Parameter{
+	route.Text("label", "the whole label; * matches any text"),
+	route.Text("search", "words; each is the start of a word in the label, the code's name or an input's file name"),
+	route.Text("param", "NAME=VALUE: a value that the job has").Repeatable(),
+	route.Text("input", "name of an input, or its file name; * matches any text"),
+	route.Text("definition", "NAME or NAME@VERSION"),
+	route.Text("phase", "such as COMPLETED; default: all but ARCHIVED").Repeatable(),
+	route.Text("site", "of the newest attempt"),
+	route.Text("owner", "name of a user, for operators"),
+	route.Flag("shared", "the jobs that others share with you, instead of yours"),
+	route.Text("after", "created after this time, or this long ago, such as 2d"),
+	route.Text("before", "created before this time, or this long ago"),
+	route.Whole("limit", fmt.Sprintf("jobs of a page, at most %d; default: 50", maxPageJobs)),
+	route.Text("cursor", "next of the page before"),
 }
+
+// JobQueryNames are the names of JobQueryParameters.
+var JobQueryNames = route.Names(JobQueryParameters)
 
 // Limits of a list of jobs.
 const (

@@ -115,7 +115,7 @@ func (p *formReader) readPart(ctx context.Context, part *multipart.Part) error {
 	}
 
 	fileName, isFile := params["filename"]
-	if !isFile {
+	if !isFile || name == p.limits.Document {
 		return p.readField(name, part)
 	}
 	content := bufio.NewReader(part)

@@ -11,31 +11,46 @@ import (
 	"consort/coordinator/accounts"
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
 
-func (h *Handlers) addAccountRoutes(r fiber.Router) {
-	r.Get("/account", h.getAccount)
-	r.Put("/account/webhook", h.setWebhook)
-	r.Get("/usage", h.getUsage)
-	r.Get("/users", h.listUsers)
-	r.Post("/users", h.addUser)
-	r.Patch("/users/:name", h.changeUser)
-	r.Delete("/users/:name/openid", h.disconnectUser)
-	r.Post("/users/:name/invitation", h.inviteUser)
-	r.Get("/groups", h.listGroups)
-	r.Post("/groups", h.addGroup)
-	r.Patch("/groups/:name", h.changeGroup)
-	r.Delete("/groups/:name", h.deleteGroup)
-	r.Get("/tokens", h.listTokens)
-	r.Post("/tokens", h.addToken)
-	r.Delete("/tokens/:id", h.revokeToken)
-	r.Post("/login", h.beginLogin)
-	r.Get("/audit", h.readAudit)
-	r.Get("/access", h.listAccess)
-	r.Put("/access", h.setAccess)
+func (h *Handlers) accountRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("GET /account", "getAccount", h.getAccount, "Read your account").With(byUser).Gives(userapi.Account{}),
+		route.New("PUT /account/webhook", "setWebhook", h.setWebhook, "Set where you get notices").
+			Takes(userapi.Webhook{}).Gives(userapi.Webhook{}),
+		route.New("GET /usage", "getUsage", h.getUsage, "Read what uses your space").With(byUser).Gives(userapi.Usage{}),
+		route.New("POST /login", "beginLogin", h.beginLogin, "Begin the login of a program").
+			Takes(userapi.BeginLogin{}).Gives(userapi.LoginPage{}),
+		route.New("GET /tokens", "listTokens", h.listTokens, "List tokens").
+			With(route.Text("user", "name of another user, or "+userapi.AllUsers+" for all; for operators")).
+			Gives(userapi.TokenList{}),
+		route.New("POST /tokens", "addToken", h.addToken, "Make a token").Takes(userapi.AddToken{}).Creates(userapi.Token{}),
+		route.New("DELETE /tokens/:id", "revokeToken", h.revokeToken, "Revoke a token").GivesNothing(),
+		route.New("GET /users", "listUsers", h.listUsers, "List the users").Gives(userapi.UserList{}),
+		route.New("POST /users", "addUser", h.addUser, "Add a user").Takes(userapi.SaveUser{}).Creates(nil),
+		route.New("PATCH /users/:name", "changeUser", h.changeUser, "Change a user").Takes(userapi.SaveUser{}).GivesNothing(),
+		route.New("DELETE /users/:name/openid", "disconnectUser", h.disconnectUser, "End a user's login by OpenID").
+			GivesNothing(),
+		route.New("POST /users/:name/invitation", "inviteUser", h.inviteUser, "Make a link to set a password").
+			Creates(userapi.UserInvitation{}),
+		route.New("GET /groups", "listGroups", h.listGroups, "List the groups").Gives(userapi.GroupList{}),
+		route.New("POST /groups", "addGroup", h.addGroup, "Add a group").Takes(userapi.SaveGroup{}).Creates(nil),
+		route.New("PATCH /groups/:name", "changeGroup", h.changeGroup, "Change a group").
+			Takes(userapi.SaveGroup{}).GivesNothing(),
+		route.New("DELETE /groups/:name", "deleteGroup", h.deleteGroup, "Delete a group").Gives(userapi.DeletedGroup{}),
+		route.New("GET /access", "listAccess", h.listAccess, "List who may use definitions and sites").
+			Gives(userapi.AccessList{}),
+		route.New("PUT /access", "setAccess", h.setAccess, "Set who may use a definition or site").
+			Takes(userapi.Access{}).GivesNothing(),
+		route.New("GET /audit", "readAudit", h.readAudit, "Read the audit log").
+			With(route.Text("user", "only what concerns this user"), route.Text("since", "earliest time"),
+				route.Flag("logins", "only the logins of one user; default: yours"), byCursor, byLimit).
+			Gives(userapi.AuditList{}),
+	}
 }
 
 func namesOf(names *[]string) *command.Names {

@@ -4,17 +4,31 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/shared/userapi"
 )
 
-func (h *Handlers) addClusterRoutes(r fiber.Router) {
-	r.Get("/cluster", h.getCluster)
-	r.Post("/cluster/invitations", h.inviteNode)
-	r.Delete("/cluster/nodes/:node", h.removeNode)
-	r.Post("/cluster/transfer", h.transferLeadership)
-	r.Post("/cluster/upgrade", h.raiseLevel)
-	r.Post("/cluster/verify", h.compareStates)
-	r.Post("/cluster/backup", h.sendBackup)
+func (h *Handlers) clusterRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("GET /version", "getVersion", h.getVersion, "Read the version of the server").Gives(userapi.Version{}),
+		route.New("GET /openapi.json", "getOpenAPI", h.getOpenAPI, "Read this API as OpenAPI 3.1").Gives(map[string]any{}),
+		route.New("GET /cluster", "getCluster", h.getCluster, "Read the state of nodes and files").Gives(userapi.Cluster{}),
+		route.New("POST /cluster/invitations", "inviteNode", h.inviteNode, "Invite a node").
+			MayTake(userapi.InviteNode{}).Creates(userapi.NodeInvitation{}),
+		route.New("DELETE /cluster/nodes/:node", "removeNode", h.removeNode, "Remove a node").
+			MayTake(userapi.RemoveNode{}).GivesNothing(),
+		route.New("POST /cluster/transfer", "transferLeadership", h.transferLeadership, "Make another node the leader").
+			MayTake(userapi.Transfer{}).Gives(userapi.Transfer{}),
+		route.New("POST /cluster/upgrade", "raiseLevel", h.raiseLevel, "Raise the feature level").Gives(userapi.Upgrade{}),
+		route.New("POST /cluster/verify", "compareStates", h.compareStates, "Compare the states of all nodes").
+			Gives(userapi.Comparison{}),
+		route.New("POST /cluster/backup", "downloadBackup", h.sendBackup, "Download a backup").GivesFile(userapi.TarType),
+	}
+}
+
+func (h *Handlers) getVersion(c *fiber.Ctx) error {
+	id, authority := h.Cluster()
+	return c.JSON(userapi.Version{Version: h.Version, ClusterID: id, Authority: authority})
 }
 
 func (h *Handlers) getCluster(c *fiber.Ctx) error {

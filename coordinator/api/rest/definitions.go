@@ -3,6 +3,7 @@ package rest
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"path"
 
 	"github.com/gofiber/fiber/v2"
@@ -10,6 +11,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/api/route"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/config"
@@ -18,17 +20,33 @@ import (
 	"consort/shared/value"
 )
 
-func (h *Handlers) addDefinitionRoutes(r fiber.Router) {
-	r.Get("/definitions", h.listDefinitions)
-	r.Post("/definitions", h.publishDefinition)
-	r.Get("/definitions/:name", h.getDefinition)
-	r.Get("/definitions/:name/files/:sha256", h.getDefinitionFile)
-	r.Put("/definitions/:name/status", h.setDefinitionStatus)
-	r.Delete("/definitions/:name", h.deleteDraft)
-	r.Put("/definitions/:name/sites/:site", h.grantSite)
-	r.Delete("/definitions/:name/sites/:site", h.grantSite)
-	r.Delete("/aliases/:name", h.freeAlias)
-	r.Post("/uploads/check", h.checkUpload)
+func (h *Handlers) definitionRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("GET /definitions", "listDefinitions", h.listDefinitions, "List the codes").Gives(userapi.DefinitionList{}),
+		route.New("GET /definitions/:name", "getDefinition", h.getDefinition, "Read a definition").
+			Gives(userapi.Definition{}),
+		route.New("GET /definitions/:name/schema", "getSchema", h.getSchema, "Read the JSON Schema of a request for a job").
+			Answer(route.Answer{Status: http.StatusOK, JSON: schema{}, Types: []string{schemaType}}),
+		route.New("GET /definitions/:name/files/:sha256", "getDefinitionFile", h.getDefinitionFile,
+			"Download a file of a definition").GivesStoredFile(),
+		route.New("POST /definitions/:name/check", "checkJob", h.checkJob, "Check a job without creating it").
+			Takes(userapi.Trial{}).Gives(userapi.SiteAnswers{}),
+		route.New("POST /uploads/check", "checkUpload", h.checkUpload, "Check the sizes of files before they are sent").
+			Takes(userapi.UploadCheck{}).GivesNothing(),
+		route.New("GET /definitions/:name/advice", "getAdvice", h.getAdvice, "Compare what jobs asked for and used").
+			Gives(userapi.ResourceAdvice{}),
+		route.New("POST /definitions", "publishDefinition", h.publishDefinition, "Publish a version").
+			With(route.Flag("draft", "only its authors can use it")).TakesFiles(route.FilesByPath).
+			Gives(userapi.Publication{}),
+		route.New("PUT /definitions/:name/status", "setDefinitionStatus", h.setDefinitionStatus,
+			"Deprecate or withdraw a version, or undo that").Takes(userapi.DefinitionStatus{}).GivesNothing(),
+		route.New("DELETE /definitions/:name", "deleteDraft", h.deleteDraft, "Delete a draft").GivesNothing(),
+		route.New("PUT /definitions/:name/sites/:site", "grantSite", h.grantSite,
+			"Let a site read the drafts and restricted versions").GivesNothing(),
+		route.New("DELETE /definitions/:name/sites/:site", "endGrant", h.grantSite, "End the grant of a site").
+			GivesNothing(),
+		route.New("DELETE /aliases/:name", "freeAlias", h.freeAlias, "Free an alias").GivesNothing(),
+	}
 }
 
 func (h *Handlers) listDefinitions(c *fiber.Ctx) error {

@@ -12,13 +12,9 @@ import (
 
 // setNotify changes what the owner of a job gets when it is done.
 func (h *Handlers) setNotify(c *fiber.Ctx) error {
-	id, err := request.Param(c, "id")
+	j, err := h.visibleJob(c)
 	if err != nil {
 		return err
-	}
-	p := request.Principal(c)
-	if _, err := h.Jobs.Head(request.Context(c), p, "", id); err != nil {
-		return httperror.HideForbidden(err)
 	}
 	var body userapi.Notify
 	if err := request.JSON(c, maxBody, &body); err != nil {
@@ -29,7 +25,7 @@ func (h *Handlers) setNotify(c *fiber.Ctx) error {
 	}
 	notify := userapi.ParseNotify(body.Notify)
 	change := jobs.Request{Values: setting.Values{Notify: &notify}}
-	_, err = h.Jobs.Update(request.Context(c), p, "", id, change)
+	_, err = h.Jobs.Update(request.Context(c), request.Principal(c), "", j.Id, change)
 	return sendSaved(c, false, err)
 }
 

@@ -13,24 +13,56 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/coordinator/provenance"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 	"consort/shared/value"
 )
 
-// addProvenanceRoutes adds the routes for provenance across all jobs and sites.
-func (h *Handlers) addProvenanceRoutes(r fiber.Router) {
-	r.Get("/provenance/lineage", h.getLineage)
-	r.Get("/provenance/users", h.listUses)
-	r.Get("/provenance/content/:sha256", h.listSameContent)
-	r.Get("/provenance/jobs", h.searchJobs)
-	r.Get("/provenance/computed", h.listEqualJobs)
-	r.Get("/provenance/diff", h.compareJobs)
-	r.Get("/provenance/verify/:id", h.verifyProvenance)
-	r.Get("/provenance/impact", h.getImpact)
-	r.Get("/provenance/retractions", h.listRetractions)
-	r.Post("/provenance/retractions", h.postRetraction)
+func (h *Handlers) provenanceRoutes() []*route.Route {
+	file := route.Text("id", "identifier of a result or another file").Needed()
+	var names, types []string
+	for _, f := range provformat.All() {
+		names, types = append(names, f.ShortName()), append(types, f.ContentType())
+	}
+	return []*route.Route{
+		route.New("GET /jobs/:id/provenance", "getProvenance", h.getProvenance, "Download the provenance of a job").
+			With(route.Text("format", "one of "+strings.Join(names, ", ")), route.Text("model", "IVOA or W3C"),
+				route.Text("gd", "direction of a picture: LR, RL, TB or BT"),
+				route.Flag("attributes", "show attributes in a picture"), route.Flag("data", "put the files into an RO-Crate")).
+			GivesFile(types...),
+		route.New("GET /provenance/lineage", "getLineage", h.getLineage, "Follow what a job or file came from, or led to").
+			With(route.Text("id", "identifier of a job or file").Needed(),
+				route.Text("direction", "back (default), forth or both"), route.Text("depth", "number of steps, or all"),
+				route.Flag("same", "also follow files with the same content"), byCursor,
+				route.Whole("limit", fmt.Sprint("nodes of a page, at most ", provenance.MaxLineage))).
+			Gives(userapi.Lineage{}),
+		route.New("GET /provenance/users", "listUses", h.listUses, "List the jobs that used a file").
+			With(file, byCursor, byLimit).Gives(userapi.ProvUses{}),
+		route.New("GET /provenance/content/:sha256", "listSameContent", h.listSameContent, "List files with one content").
+			With(byCursor, byLimit).Gives(userapi.ProvContent{}),
+		route.New("GET /provenance/jobs", "searchProvenance", h.searchJobs, "Find jobs by their provenance").
+			With(route.Text("definition", "name of the code"), route.Text("version", "of the code"),
+				route.Text("image", "container image"), route.Text("software", "a program that the job used"),
+				route.Text("parameter", "name of a parameter"), route.Text("value", "of this parameter"),
+				route.Text("site", "where it ran"), route.Text("owner", "name of a user"),
+				route.Text("since", "earliest time"), route.Text("until", "latest time"), byCursor, byLimit).
+			Gives(userapi.ProvJobs{}),
+		route.New("GET /provenance/computed", "listEqualJobs", h.listEqualJobs, "List completed jobs with the same request").
+			With(route.Text("job", "id of a job").Needed()).Gives(userapi.ProvJobs{}),
+		route.New("GET /provenance/diff", "compareJobs", h.compareJobs, "Compare two jobs").
+			With(route.Text("a", "id of a job").Needed(), route.Text("b", "id of another job").Needed()).
+			Gives(userapi.ProvDiff{}),
+		route.New("GET /provenance/verify/:id", "verifyProvenance", h.verifyProvenance, "Check signatures and files").
+			Gives(userapi.ProvReport{}),
+		route.New("GET /provenance/impact", "getImpact", h.getImpact, "List all jobs that depend on a file").
+			With(file, byCursor, byLimit).Gives(userapi.ProvImpact{}),
+		route.New("GET /provenance/retractions", "listRetractions", h.listRetractions, "List the retracted files").
+			With(byCursor, byLimit).Gives(userapi.ProvRetractions{}),
+		route.New("POST /provenance/retractions", "retractFile", h.postRetraction, "Retract a file, or withdraw that").
+			Takes(userapi.Retract{}).Gives(userapi.Retracted{}).GivesNothing(),
+	}
 }
 
 // getProvenance answers with the provenance of one job. The parameter "format" is a short name, such as json, or a

@@ -5,27 +5,27 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/setting"
 	"consort/shared/userapi"
 )
 
-func (h *Handlers) addQueueRoutes(r fiber.Router) {
-	r.Put("/jobs/:id/priority", h.setPriority)
-	r.Put("/jobs/:id/first", h.putFirst)
-	r.Put("/closed", h.setClosed)
+func (h *Handlers) queueRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("PUT /jobs/:id/priority", "setPriority", h.setPriority, "Set the priority among the owner's jobs").
+			Takes(userapi.Priority{}).GivesNothing(),
+		route.New("PUT /jobs/:id/first", "putFirst", h.putFirst, "Put a job before those of all owners, or back").
+			Takes(userapi.First{}).GivesNothing(),
+	}
 }
 
 // setPriority changes the priority of a job among the jobs of its owner.
 func (h *Handlers) setPriority(c *fiber.Ctx) error {
-	id, err := request.Param(c, "id")
+	j, err := h.visibleJob(c)
 	if err != nil {
 		return err
-	}
-	p := request.Principal(c)
-	if _, err := h.Jobs.Head(request.Context(c), p, "", id); err != nil {
-		return httperror.HideForbidden(err)
 	}
 	var body userapi.Priority
 	if err := request.JSON(c, maxBody, &body); err != nil {
@@ -35,7 +35,7 @@ func (h *Handlers) setPriority(c *fiber.Ctx) error {
 		return httperror.BadRequest("priority is missing")
 	}
 	change := jobs.Request{Values: setting.Values{Priority: body.Priority}}
-	_, err = h.Jobs.Update(request.Context(c), p, "", id, change)
+	_, err = h.Jobs.Update(request.Context(c), request.Principal(c), "", j.Id, change)
 	return sendSaved(c, false, err)
 }
 

@@ -7,16 +7,22 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
 
-func (h *Handlers) addSharingRoutes(r fiber.Router) {
-	r.Get("/jobs/:id/sharing", h.getSharing)
-	r.Patch("/jobs/:id/sharing", h.changeSharing)
-	r.Post("/jobs/:id/links", h.addLink)
-	r.Delete("/jobs/:id/links/:link", h.revokeLink)
+func (h *Handlers) sharingRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("GET /jobs/:id/sharing", "getSharing", h.getSharing, "Read who else can read a job").
+			Gives(userapi.Sharing{}),
+		route.New("PATCH /jobs/:id/sharing", "shareJob", h.changeSharing, "Share a job with users and groups, or end that").
+			Takes(userapi.ChangeSharing{}).GivesNothing(),
+		route.New("POST /jobs/:id/links", "addLink", h.addLink, "Make a link with which anybody can read a job").
+			Takes(userapi.AddLink{}).Creates(userapi.Link{}),
+		route.New("DELETE /jobs/:id/links/:link", "revokeLink", h.revokeLink, "Revoke a link").GivesNothing(),
+	}
 }
 
 func (h *Handlers) getSharing(c *fiber.Ctx) error {

@@ -1,20 +1,22 @@
 package rest
 
 import (
+	"fmt"
 	"math"
 	"net/http"
 	"strconv"
-	"time"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/sweeps/export"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -24,24 +26,48 @@ const (
 	maxRowsLimit = 1000
 )
 
-func (h *Handlers) addSweepRoutes(r fiber.Router) {
-	r.Get("/sweeps", h.listSweeps)
-	r.Post("/sweeps", h.submitSweep)
-	r.Get("/sweeps/:name", h.getSweep)
-	r.Delete("/sweeps/:name", onSweep(func(c *fiber.Ctx, p auth.Principal, name string) error {
-		return sendSaved(c, false, h.Sweeps.Delete(request.Context(c), p, name))
-	}))
-	r.Get("/sweeps/:name/rows", h.listRows)
-	r.Get("/sweeps/:name/table", h.getSweepTable)
-	r.Get("/sweeps/:name/results", h.getSweepResults)
-	r.Post("/sweeps/:name/missing", onSweep(h.findMissingFiles))
-	r.Put("/sweeps/:name/files/:sha256", onSweep(h.putSweepFile))
-	r.Post("/sweeps/:name/retry", onSweep(h.retrySweep))
-	r.Post("/sweeps/:name/abort", onSweep(func(c *fiber.Ctx, p auth.Principal, name string) error {
-		return sendSaved(c, false, h.Sweeps.Abort(request.Context(c), p, name))
-	}))
-	r.Put("/sweeps/:name/destruction", onSweep(h.keepSweep))
-	r.Patch("/sweeps/:name/sharing", onSweep(h.shareSweep))
+func (h *Handlers) sweepRoutes() []*route.Route {
+	where := route.Text("where", "NAME=VALUE, NAME<VALUE or NAME>VALUE: only rows for which all are true").Repeatable()
+	notes := []route.Parameter{route.Text(userapi.NoteHeader, "what the file lacks or has changed, with %XX escapes")}
+	return []*route.Route{
+		route.New("POST /sweeps", "submitSweep", h.submitSweep, "Create a sweep, or do what it lacks").
+			Header(keyHeader).Takes(userapi.SubmitSweep{}).Gives(userapi.SweepChange{}).Creates(userapi.SweepChange{}),
+		route.New("POST /sweeps/:name/missing", "findMissingFiles", onSweep(h.findMissingFiles),
+			"Ask which files a sweep still needs").Takes(userapi.SweepFiles{}).Gives(userapi.SweepFiles{}),
+		route.New("PUT /sweeps/:name/files/:sha256", "putSweepFile", onSweep(h.putSweepFile),
+			"Upload a file, before the sweep is submitted").TakesFiles(route.OneFile).GivesNothing(),
+		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
+			With(byCursor, byLimit).Gives(userapi.SweepList{}),
+		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
+			With(byWait, byVersion).Gives(userapi.Sweep{}),
+		route.New("GET /sweeps/:name/rows", "listRows", h.listRows, "List the rows of a sweep").
+			With(where, byCursor, route.Whole("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
+			Gives(userapi.SweepRows{}),
+		route.New("GET /sweeps/:name/table", "getSweepTable", h.getSweepTable, "Download the table of a sweep").
+			With(route.Text("format", "csv (default), ecsv, vot or fits"), where,
+				route.Text("stack", "a result that is a table: join the tables of all rows")).
+			Answer(route.Answer{Status: http.StatusOK, Types: export.ContentTypes(), Headers: notes}),
+		route.New("GET /sweeps/:name/results", "getSweepResults", h.getSweepResults, "Download the results of the rows").
+			With(where, route.Text("result", "only this result")).
+			Answer(route.Answer{Status: http.StatusOK, Types: []string{"application/zip"}, Headers: notes}),
+		route.New("POST /sweeps/:name/retry", "retrySweep", onSweep(h.retrySweep), "Run the failed rows again").
+			Header(keyHeader).Takes(userapi.RetrySweep{}).Gives(userapi.SweepChange{}),
+		route.New("POST /sweeps/:name/abort", "abortSweep", onSweep(h.abortSweep), "Abort a sweep").GivesNothing(),
+		route.New("PUT /sweeps/:name/destruction", "keepSweep", onSweep(h.keepSweep), "Set when its files are deleted").
+			Takes(userapi.KeepSweep{}).GivesNothing(),
+		route.New("PATCH /sweeps/:name/sharing", "shareSweep", onSweep(h.shareSweep), "Share a sweep, or end that").
+			Takes(userapi.ChangeSharing{}).GivesNothing(),
+		route.New("DELETE /sweeps/:name", "deleteSweep", onSweep(h.deleteSweep), "Delete a sweep and its jobs").
+			GivesNothing(),
+	}
+}
+
+func (h *Handlers) abortSweep(c *fiber.Ctx, p auth.Principal, name string) error {
+	return sendSaved(c, false, h.Sweeps.Abort(request.Context(c), p, name))
+}
+
+func (h *Handlers) deleteSweep(c *fiber.Ctx, p auth.Principal, name string) error {
+	return sendSaved(c, false, h.Sweeps.Delete(request.Context(c), p, name))
 }
 
 // onSweep returns a handler that gets the caller and the name of the sweep.
@@ -102,9 +128,10 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 		return err
 	}
 	var r userapi.SubmitSweep
-	if err := request.JSON(c, maxSweepBody, &r); err != nil {
+	if err := request.StrictJSON(c, maxSweepBody, &r); err != nil {
 		return err
 	}
+	r.Values = h.valuesFor(r.Definition, r.Values)
 	var err error
 	if r.Key, err = request.IdempotencyKey(c); err != nil {
 		return err
@@ -121,20 +148,15 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) getSweep(c *fiber.Ctx) error {
-	version, err := queryNumber(c, "version", math.MaxInt64)
-	if err != nil {
-		return err
-	}
-	wait, err := queryNumber(c, "wait", math.MaxInt32)
+	version, timeout, err := queryWait(c)
 	if err != nil {
 		return err
 	}
 	sheet, err := h.openSweep(c)
-	if err == nil && wait > 0 {
+	if err == nil && timeout > 0 {
 		ctx, stop := request.ClientContext(c)
 		defer stop()
-		timeout := time.Duration(wait) * time.Second
-		sheet, err = h.Sweeps.Wait(ctx, request.Principal(c), sheet.Record.Id, uint64(version), timeout)
+		sheet, err = h.Sweeps.Wait(ctx, request.Principal(c), sheet.Record.Id, version, timeout)
 	}
 	if err != nil {
 		return err
@@ -257,7 +279,7 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 
 func (h *Handlers) retrySweep(c *fiber.Ctx, p auth.Principal, name string) error {
 	var r userapi.RetrySweep
-	if err := request.JSON(c, maxBody, &r); err != nil {
+	if err := request.StrictJSON(c, maxBody, &r); err != nil {
 		return err
 	}
 	var err error

@@ -21,7 +21,7 @@ const maxZipFiles = 200_000
 
 // openRows opens the sweep of a request, and selects its rows. It also returns a parameter that names a result.
 func (h *Handlers) openRows(c *fiber.Ctx, key string) (sheet *sweeps.Sheet, rows []int, result string, err error) {
-	if result, err = singleParameter(c, key); err != nil {
+	if result, err = queryValue(c, key); err != nil {
 		return nil, nil, "", err
 	}
 	if sheet, err = h.openSweep(c); err != nil {
@@ -32,15 +32,6 @@ func (h *Handlers) openRows(c *fiber.Ctx, key string) (sheet *sweeps.Sheet, rows
 	}
 	rows, err = selectRows(c, sheet)
 	return sheet, rows, result, err
-}
-
-func singleParameter(c *fiber.Ctx, name string) (string, error) {
-	pairs, err := request.Query(c)
-	if err != nil {
-		return "", err
-	}
-	value, _, err := pairs.Single(name)
-	return value, err
 }
 
 // describeDownload sets the name of the file, and the notes about it.
@@ -59,7 +50,7 @@ func describeDownload(c *fiber.Ctx, sheet *sweeps.Sheet, result, ending string, 
 var notInHeader = regexp.MustCompile(`[^ -~]|%`)
 
 func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
-	name, err := singleParameter(c, "format")
+	name, err := queryValue(c, "format")
 	if err != nil {
 		return err
 	}

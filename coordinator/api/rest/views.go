@@ -15,14 +15,17 @@ import (
 	"consort/shared/userapi"
 )
 
-func jobURL(c *fiber.Ctx, j *state.Job) string {
-	return request.Base(c) + request.EscapePath("rest", j.Definition, j.Id)
+func jobURL(c *fiber.Ctx, j *state.Job) string { return jobURLAt(request.Base(c), j) }
+
+func jobURLAt(base string, j *state.Job) string {
+	return base + request.EscapePath("rest", j.Definition, j.Id)
 }
 
-func summaryView(c *fiber.Ctx, j *state.Job) userapi.Summary {
+func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
-		ID: j.Id, URL: jobURL(c, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
-		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs), Reason: j.Reason,
+		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
+		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
+		Reason: h.Scheduler.Explain(j),
 	}
 }
 

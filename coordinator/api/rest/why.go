@@ -18,12 +18,6 @@ import (
 	"consort/shared/uws"
 )
 
-func (h *Handlers) addWhyRoutes(r fiber.Router) {
-	r.Get("/jobs/:id/why", h.getWhy)
-	r.Post("/definitions/:name/check", h.checkJob)
-	r.Get("/definitions/:name/advice", h.getAdvice)
-}
-
 // getWhy answers with what a job waits for. Only a job that waits for a site has a place and answers of sites.
 func (h *Handlers) getWhy(c *fiber.Ctx) error {
 	j, err := h.readJob(c)

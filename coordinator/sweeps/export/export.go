@@ -65,6 +65,14 @@ var formats = []*Format{
 	},
 }
 
+// ContentTypes returns the media types of all formats.
+func ContentTypes() (all []string) {
+	for _, f := range formats {
+		all = append(all, f.ContentType)
+	}
+	return all
+}
+
 // FormatNamed returns a format. Without a name, it is CSV.
 func FormatNamed(name string) (*Format, error) {
 	for _, f := range formats {

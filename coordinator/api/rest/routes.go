@@ -1,0 +1,104 @@
+package rest
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
+	"consort/shared/userapi"
+)
+
+// Prefix is the start of all paths.
+const Prefix = "/api/v1"
+
+// Routes returns the declarations of all routes. After a change, run scripts/generate.
+func (h *Handlers) Routes() []route.Group {
+	return []route.Group{
+		{Title: "Jobs", Routes: slices.Concat(h.changeRoutes(), h.jobRoutes(), h.sharingRoutes(), h.queueRoutes())},
+		{Title: "Sweeps", Routes: h.sweepRoutes()},
+		{Title: "Events", Routes: h.eventRoutes()},
+		{Title: "Definitions", Routes: h.definitionRoutes()},
+		{Title: "Provenance", Routes: h.provenanceRoutes()},
+		{Title: "Accounts", Routes: h.accountRoutes()},
+		{Title: "Sites", Routes: h.siteRoutes()},
+		{Title: "Cluster", Routes: h.clusterRoutes()},
+	}
+}
+
+// PathParameters describes the parameters of paths, by themselves and the segment before them.
+var PathParameters = map[string]string{
+	"jobs/:id":          "id of the job",
+	"logs/:stream":      "stdout or stderr",
+	"results/:result":   "id of the result",
+	"links/:link":       "id of the link",
+	"sweeps/:name":      "name or id of the sweep, or OWNER:NAME",
+	"files/:sha256":     "SHA-256 of the file, in hexadecimal",
+	"content/:sha256":   "SHA-256 of the file, in hexadecimal",
+	"definitions/:name": "name of the definition, or NAME@VERSION",
+	"aliases/:name":     "the alias",
+	"sites/:site":       "name of the site",
+	"sites/:name":       "name of the site",
+	"verify/:id":        "id of the job",
+	"users/:name":       "name of the user",
+	"groups/:name":      "name of the group",
+	"tokens/:id":        "id of the token; " + userapi.ThisToken + " is that of the request",
+	"nodes/:node":       "id or address of the node",
+}
+
+// Parameters that several routes have.
+var (
+	keyHeader = route.Text(userapi.KeyHeader, "makes the request safe to repeat: the same key gives the same answer")
+	byCursor  = route.Text("cursor", "next of the page before")
+	byLimit   = route.Whole("limit", fmt.Sprintf("entries of a page, at most %d; default: %d", maxLimit, defaultLimit))
+	byUser    = route.Text("user", "name of another user, for operators")
+	byWait    = route.Whole("wait", "answer when it has ended or is HELD, or after so many seconds, at most 50")
+	byVersion = route.Whole("version", "with wait: answer as soon as it has another version than this one")
+)
+
+// AddRoutes adds the routes. Each refuses query parameters that it does not declare.
+func (h *Handlers) AddRoutes(root fiber.Router) {
+	api := root.Group(Prefix)
+	for _, group := range h.Routes() {
+		for _, r := range group.Routes {
+			handlers := []fiber.Handler{checkQuery(route.Names(r.Query)), r.Handler}
+			if r.Method == fiber.MethodGet {
+				api.Add(fiber.MethodHead, r.Path, handlers...)
+			}
+			api.Add(r.Method, r.Path, handlers...)
+		}
+	}
+}
+
+func checkQuery(names []string) fiber.Handler {
+	return func(c *fiber.Ctx) error {
+		pairs, err := request.Query(c)
+		if err != nil {
+			return err
+		}
+		if err := pairs.CheckNames(names...); err != nil {
+			return err
+		}
+		return c.Next()
+	}
+}
+
+// openAPI is made by scripts/apidoc. Its server is a relative address.
+//
+//go:embed openapi.json
+var openAPI []byte
+
+// getOpenAPI answers with the address of this server in the document, because generators do not resolve a relative one.
+func (h *Handlers) getOpenAPI(c *fiber.Ctx) error {
+	absolute, err := json.Marshal(request.Base(c) + Prefix)
+	if err != nil {
+		return err
+	}
+	c.Set(fiber.HeaderContentType, fiber.MIMEApplicationJSON)
+	return c.Send(bytes.Replace(openAPI, []byte(`"`+Prefix+`"`), absolute, 1))
+}

@@ -1,0 +1,52 @@
+package jobs
+
+import (
+	"context"
+	"time"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/watch"
+	"consort/shared/uws"
+)
+
+// WaitForVersion returns when a job has another version than this one, or after timeout (at most MaxWait). With the
+// version 0, it waits until the job has ended or is HELD. It fails like Wait.
+func (s *Service) WaitForVersion(
+	ctx context.Context, p auth.Principal, id string, version uint64, timeout time.Duration,
+) error {
+	return s.WaitUntil(ctx, p, id, timeout, func() (bool, error) {
+		j, err := s.Head(ctx, p, "", id)
+		if version != 0 {
+			return j.GetVersion() != version, err
+		}
+		return uws.Phase(j.GetPhase()).Final() || uws.Phase(j.GetPhase()) == uws.Held, err
+	})
+}
+
+// WaitUntil calls done after each event of a job or sweep, until it returns true or an error, or until timeout (at most
+// MaxWait). It fails with ErrBusy if too many requests of p wait.
+func (s *Service) WaitUntil(
+	ctx context.Context, p auth.Principal, id string, timeout time.Duration, done func() (bool, error),
+) error {
+	if !s.waiters.enter(p.Owner()) {
+		return ErrBusy
+	}
+	defer s.waiters.leave(p.Owner())
+	sub := s.cfg.Hub.Subscribe(watch.Job(id))
+	defer sub.Close()
+
+	timer := time.NewTimer(min(timeout, MaxWait))
+	defer timer.Stop()
+	for {
+		if isDone, err := done(); isDone || err != nil || sub.Closed() {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timer.C:
+			return nil
+		case <-sub.C():
+		}
+	}
+}
