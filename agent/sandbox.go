@@ -24,7 +24,7 @@ func (a *Agent) sandbox() *local.Sandbox {
 		a.logger.Warn(fmt.Sprintf("running jobs can read %s when it is replaced, because jobs need access to its folder; "+
 			"move it to a folder of its own", file))
 	}
-	a.rt.Sandboxed = true
+	a.rt.Sandboxed, a.rt.CutsNetwork = true, box.CutsNetwork()
 	return box
 }
 

@@ -130,6 +130,9 @@ func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
 	}
 	for _, in := range inputs {
 		for _, ref := range in.References {
+			if ref.Kind == definition.FromID {
+				ref = definition.Reference{Kind: definition.FromURL, Ref: d.Input(in.Name).URLOf(ref.Ref)}
+			}
 			file, err := job.input(cache, in.Name, ref)
 			if err != nil {
 				return nil, fmt.Errorf("input %s: %w", in.Name, err)

@@ -80,6 +80,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 func (a *Attempt) closeRequest(ctx context.Context) (siteapi.CloseRequest, error) {
 	defer a.reportSlowUpload(ctx)()
 	a.noteLeftovers()
+	a.noteNetwork()
 	left, err := a.sendIncompleteOutputs(ctx)
 	if err != nil {
 		return siteapi.CloseRequest{}, err

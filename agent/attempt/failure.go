@@ -73,6 +73,7 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 // counts first, then its exit code. Processes that had to be ended are only noted.
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
+	a.noteNetwork()
 	end.Reason = a.general(end.Reason)
 
 	switch end.Cause {

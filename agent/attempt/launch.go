@@ -27,7 +27,7 @@ var markLaunched = []string{"/bin/sh", "-c", `(wc -c <../meta/` + stderrFile + `
 func (a *Attempt) addLaunch(ctx context.Context, p *batch.Program, d *definition.Definition, site *Permission) error {
 	job := software.Job{
 		Dir: string(a.dir), Env: p.Env, Keep: keptVariables(p.Env, d, site), GPUs: a.lease.Resources.GPUs > 0,
-		Cache: site.Cache,
+		Cache: site.Cache, CutNetwork: a.cutsNetworkOnNode(d),
 	}
 	p.HasTasks, p.Srun = d.Run.Launcher != "", a.rt.Wrapper.Srun
 	if p.HasTasks {

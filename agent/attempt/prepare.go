@@ -185,6 +185,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.MayRun = true
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir = permission.Placement, ownCache
+		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings

@@ -34,6 +34,7 @@ type Runtime struct {
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
 	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
+	CutsNetwork  bool               // the batch system supports batch.Spec.CutNetwork
 	Private      []string           // files and folders that no data folder may overlap
 
 	Journal     *journal.Journal

@@ -29,6 +29,7 @@ type entryData struct {
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
 	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
+	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time

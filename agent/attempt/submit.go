@@ -169,6 +169,6 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
-		CacheDir: a.data.CacheDir,
+		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork,
 	}
 }

@@ -53,6 +53,8 @@ type Spec struct {
 	// CacheDir is the cache folder of the job's owner, absolute and without links; may be empty. Its parent is one of
 	// DataFolders. A sandbox makes it writable, and hides the folders next to it.
 	CacheDir string
+	// CutNetwork asks a sandbox for a network that has only the loopback interface.
+	CutNetwork bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit

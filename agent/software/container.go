@@ -159,13 +159,21 @@ func apptainer(c policy.Software, job Job, sharesNode bool) []string {
 		"/bin/sh", "-c", apptainerScript, "consort", strconv.FormatBool(choosesGPU), strconv.FormatBool(shares),
 		"--pwd=" + innerWork,
 	}
-	return slices.Concat(args, mounts("--bind=", c, job), c.Options, []string{c.From})
+	args = slices.Concat(args, mounts("--bind=", c, job), c.Options)
+	if job.CutNetwork { // the only network that every account may ask for
+		args = append(args, "--net", "--network=none")
+	}
+	return append(args, c.From)
 }
 
 func podman(c policy.Software, job Job) []string {
+	network := "host"
+	if job.CutNetwork {
+		network = "none"
+	}
 	args := []string{
 		"/bin/sh", "-c", podmanScript, "consort", strconv.FormatBool(job.GPUs), job.Dir + "/meta", innerMeta,
-		"--workdir=" + innerWork,
+		"--network=" + network, "--workdir=" + innerWork,
 	}
 	return slices.Concat(args, mounts("--volume=", c, job), c.Options, []string{c.From + "@" + c.Image})
 }

@@ -36,6 +36,6 @@ command -p mkfifo "$consort_outside/lifeline-$consort_name" || exit 126
 } 8<>"$consort_outside/lifeline-$consort_name"
 
 # Without a control group of its own, the container stays in that of the batch job, which limits it.
-exec podman --log-level=error run --rm --interactive --pull=never --cgroups=disabled --userns=keep-id --network=host \
+exec podman --log-level=error run --rm --interactive --pull=never --cgroups=disabled --userns=keep-id \
 	--security-opt=label=disable --log-driver=none --entrypoint= \
 	--env=CONSORT_LIFELINE="$consort_inside/lifeline-$consort_name" "$@"

@@ -77,6 +77,8 @@ type Job struct {
 	Keep []string // names of variables that modules and conda must not change, in addition to CONSORT_*
 	GPUs bool
 	MPI  *MPI // nil: the code has no launcher
+	// CutNetwork leaves the code only the loopback interface, if the node can do that. MPI must be nil.
+	CutNetwork bool
 
 	Cache policy.Cache // the job's cache folder; a container mounts it on CacheMount
 }
@@ -91,12 +93,12 @@ type MPI struct {
 // Launch has the commands that come before that of a code. Each ends by starting its last arguments.
 type Launch struct {
 	Activate []string // loads modules and conda environments
-	Enter    []string // starts the container
+	Enter    []string // cuts the network, and starts the container
 	// tasks replaces Enter for a code with a launcher. The launcher may come from a module, and starts the containers.
 	tasks []string
 }
 
-// IsEmpty reports whether the code needs neither modules, nor conda, nor a container.
+// IsEmpty reports whether the code needs no modules, no conda, no container, and keeps its network.
 func (l Launch) IsEmpty() bool { return len(l.Activate)+len(l.Enter) == 0 }
 
 // Command returns the whole command line.
@@ -119,7 +121,7 @@ func (l Launch) Report(argv []string) []string {
 
 // Launch returns the commands for a job. It fails if the image is not the pinned one.
 func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
-	l.Activate = s.activate(job.Keep)
+	l.Activate, l.Enter = s.activate(job.Keep), s.cutNetwork(job)
 	if s.container.Container == "" {
 		if job.MPI != nil {
 			l.tasks = slices.Concat(job.MPI.Launcher, job.MPI.Task.Command())
@@ -131,7 +133,7 @@ func (s Setup) Launch(ctx context.Context, job Job) (l Launch, err error) {
 	if err != nil {
 		return l, err
 	}
-	l.Enter = c.enter(false)
+	l.Enter = append(l.Enter, c.enter(false)...)
 	if job.MPI != nil {
 		l.tasks = slices.Concat(job.MPI.Launcher, c.enterTask())
 	}

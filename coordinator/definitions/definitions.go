@@ -88,7 +88,7 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
 	body.NeedsFolders = d.Level() >= definition.LevelFolders
 	body.ReturnsValues = d.HasValuesKey
-	if err := s.checkLevel(ctx, c); err != nil {
+	if err := s.checkLevel(ctx, c, d); err != nil {
 		return err
 	}
 	for _, f := range bundle.Files {
@@ -112,15 +112,17 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 }
 
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.
-func (s *Service) checkLevel(ctx context.Context, c *command.Command) error {
+func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definition.Definition) error {
 	needed := c.NeededLevel()
+	if d.CutsNetwork() { // an older node would send its jobs to agents that ignore the key
+		needed = max(needed, command.LevelPortals)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}
 	if err := s.log.WaitRead(ctx); err != nil || needed <= s.state.Level() { // the level may have just risen
 		return err
 	}
-	d := c.GetPublishDefinition()
 	return fmt.Errorf("%w: %s %s: this needs feature level %d; %w", ErrRefused, d.Name, d.Version, needed, errLevel)
 }
 

@@ -26,7 +26,15 @@ type Sandbox struct {
 	hidden  []string // folders that are empty for jobs
 	tmp     string   // folder that is private to each job; empty: none
 	exposed []string // secret files whose folder cannot be hidden
+
+	cutsNetwork bool
 }
+
+// CutsNetwork reports whether the sandbox supports batch.Spec.CutNetwork. Some machines forbid network namespaces.
+func (s *Sandbox) CutsNetwork() bool { return s.cutsNetwork }
+
+// ownNetwork is the option of bubblewrap for a network that has only the loopback interface.
+const ownNetwork = "--unshare-net"
 
 // Exposed returns the secret files that a running job can read if they are replaced while it runs. Their folders
 // cannot be hidden from jobs, so only the present files are hidden.
@@ -50,6 +58,9 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 	s := &Sandbox{program: program, home: homeDir()}
 	if err := s.choosePaths(protected); err != nil {
 		return nil, err
+	}
+	if s.cutsNetwork = s.probe(ctx, protected, ownNetwork) == nil; s.cutsNetwork {
+		return s, nil
 	}
 	if err := s.probe(ctx, protected); err != nil {
 		return nil, err
@@ -169,6 +180,9 @@ func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
 	if s.tmp != "" && spec.TmpDir != "" {
 		own = append([]string{"--bind", spec.TmpDir, s.tmp}, own...)
 	}
+	if spec.CutNetwork {
+		own = append(own, ownNetwork)
+	}
 	return s.command(spec.DataFolders, spec.CacheDir, own, argv...), nil
 }
 
@@ -211,7 +225,7 @@ func isSandboxed(pid int) bool {
 
 // probe checks that the kernel allows the sandbox, that jobs cannot read secrets, and that they cannot replace the
 // agent's files.
-func (s *Sandbox) probe(ctx context.Context, protected Protected) error {
+func (s *Sandbox) probe(ctx context.Context, protected Protected, options ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	// The arguments are a number n and files. The script fails if a file is writable. For the first n files, the
@@ -226,7 +240,7 @@ for f do
 done`
 	files := append([]string{strconv.Itoa(len(protected.Secrets))},
 		append(slices.Clone(protected.Secrets), protected.ReadOnly...)...)
-	argv := s.command(nil, "", nil, append([]string{shell, "-c", script, shell}, files...)...)
+	argv := s.command(nil, "", options, append([]string{shell, "-c", script, shell}, files...)...)
 	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
 	for try := 1; try < sandboxTries && err != nil && isSandboxError(out); try++ {
 		out, err = exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()

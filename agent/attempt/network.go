@@ -1,0 +1,32 @@
+package attempt
+
+import (
+	"strings"
+
+	"consort/agent/software"
+	"consort/shared/definition"
+	"consort/shared/terminal"
+)
+
+// networkNote begins the note of a job that has a network, although its definition asks for none.
+const networkNote = "the network was not cut, although the code has resources.network = false: "
+
+// cutsNetworkOnNode reports whether the commands before the code must cut the network. A sandbox does it by itself.
+func (a *Attempt) cutsNetworkOnNode(d *definition.Definition) bool {
+	if !d.CutsNetwork() || a.rt.CutsNetwork {
+		return false
+	}
+	if d.Run.Launcher != "" || a.lease.Resources.Nodes > 1 {
+		a.notef("%sthe tasks of a parallel job need it to reach each other", networkNote)
+		return false
+	}
+	return true
+}
+
+// noteNetwork adds a note if the compute node could not cut the network.
+func (a *Attempt) noteNetwork() {
+	if why := a.dir.readStart(software.NetworkFile, 200); len(why) > 0 {
+		line, _, _ := strings.Cut(string(why), "\n")
+		a.notef("%sthe node cannot do it (%s)", networkNote, terminal.Text([]byte(line)))
+	}
+}
