@@ -276,7 +276,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.jobs = jobs.New(jobs.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
-		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains,
+		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
 		},

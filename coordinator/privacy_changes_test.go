@@ -18,6 +18,7 @@ import (
 // Routes below /sites/v1/ need the token of a site.
 var changes = map[route][]string{
 	{"POST", "/rest/:list"}:                       {"PHASE=RUN", "text=x"},
+	{"POST", "/sync/:list"}:                       {"number=wrong"}, // a valid request would wait for its job
 	{"POST", "/rest/:list/:id"}:                   {"ACTION=DELETE"},
 	{"POST", "/rest/:list/:id/phase"}:             {"PHASE=RUN", "PHASE=ABORT"},
 	{"POST", "/rest/:list/:id/executionduration"}: {"EXECUTIONDURATION=60"},

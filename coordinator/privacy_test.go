@@ -375,6 +375,9 @@ func (w *privacy) requests(o *owner) (all []string) {
 		if strings.Contains(r.path, ":") {
 			queries = []string{"", "result=answer", "from=" + o.jobs[0]}
 		}
+		if r.path == "/sync/:list" { // a valid request would start a job
+			queries = []string{"number=wrong", "number=wrong&data=consort:" + o.jobs[0] + "/answer"}
+		}
 		for _, path := range w.paths(r, o) {
 			for _, q := range queries {
 				all = append(all, path+"?"+q)

@@ -92,6 +92,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	sweep, err := sweeppage.New(sweeppage.Config{
 		Sweeps: s.sweeps, Jobs: s.jobs, Guard: guard, Feeds: feeds, LinkKey: s.secret.Key("links to tables"),
+		Definitions: s.definitions,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a sweep: %w", err)

@@ -72,7 +72,7 @@ var layers = [][]string{
 	{"coordinator/scheduler", "coordinator/housekeeping", "coordinator/provenance", "coordinator/sweeps"},
 	{"coordinator/scheduler/queue"},
 	{"coordinator/jobs"},
-	{"coordinator/attempts"},
+	{"coordinator/attempts", "coordinator/datalink"},
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
 		"coordinator/notify", "coordinator/cluster", "coordinator/backup"},

@@ -3,6 +3,7 @@
 // in its function AddRoutes:
 //
 //	uws    /rest, /capabilities, /availability    UWS 1.1 and VOSI
+//	       /sync, /descriptor                     DALI and DataLink
 //	rest   /api/v1                                JSON for the command line and portals
 //	prov   /provsap, /id, /prov, /ns              provenance
 //	sites  /sites/v1, /agent                      agents, and their program

@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
+	"consort/coordinator/jobs"
 	"consort/shared/failover"
 	"consort/shared/ids"
 	"consort/shared/telemetry"
@@ -157,6 +158,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
+	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
 	return c.Next()
 }
 

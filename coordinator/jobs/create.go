@@ -250,7 +250,7 @@ func (s *Service) check(
 		return nil, err
 	}
 	values, problems := d.Check(r.Parameters, requireAll)
-	references := inputReferences(d, r.Parameters)
+	references := inputReferences(d, s.ResolveLinks(ctx, d, r.Parameters))
 	for i, u := range r.Uploads {
 		references[u.Name] = append(references[u.Name], definition.Reference{
 			Kind: definition.FromUpload, Ref: fmt.Sprint(i), Size: u.Content.Size,

@@ -96,11 +96,8 @@ func (s *Service) input(
 			return s.awaitSweep(ctx, p, d, declared, ref, r.Late)
 		}
 		return s.jobInput(ctx, p, d, declared, ref, r, lists)
-	case definition.FromURL:
-		return urlInput(name, ref.Ref)
 	}
-	return nil, invalidInput(name,
-		"this server does not find inputs by %s yet; upload the file, or give its URL or consort:<job>/<result>", ref.Kind)
+	return fetchedInput(declared, ref)
 }
 
 // urlInput returns an input that the site fetches. Its hash is known only then.
@@ -215,6 +212,9 @@ func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command
 		command.Input_URL: definition.FromURL, command.Input_AWAITED: definition.FromJob,
 		command.Input_GATHERED: definition.FromJob,
 	}[old.Source]
+	if old.Source == command.Input_URL && IdentifierOf(declared, old.Url) != "" {
+		source = definition.FromID
+	}
 	if err := checkSource(declared, source, old.FileName); err != nil {
 		return nil, err
 	}

@@ -67,6 +67,8 @@ type Config struct {
 	// WallClock is this node's clock, for ids. The times of a job are those of the leader.
 	WallClock func() time.Time
 	Keys      Keys
+	// Addresses returns a new list of the addresses of the cluster and its nodes; see ResolveLink. Default: none.
+	Addresses func() []string
 	// MaxWaiters is how many requests of one user may wait at the same time; default 1,000.
 	MaxWaiters int
 }
@@ -85,6 +87,9 @@ type Service struct {
 func New(cfg Config) *Service {
 	if cfg.WallClock == nil {
 		cfg.WallClock = time.Now
+	}
+	if cfg.Addresses == nil {
+		cfg.Addresses = func() []string { return nil }
 	}
 	if cfg.MaxWaiters == 0 {
 		cfg.MaxWaiters = 1000

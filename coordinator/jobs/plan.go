@@ -12,7 +12,7 @@ import (
 )
 
 // Plan returns the job that a request of p would make, as far as sites look at it. The job has no id and no files. Where
-// the request has a wrong value, the job has the default; Check reports it.
+// the request has a wrong value, the job has the default; Check reports it. The caller has applied ResolveLinks.
 func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 	d := published.Definition
 	asked, _ := d.Resources(r.Parameters)
@@ -35,10 +35,10 @@ func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 	references := inputReferences(d, r.Parameters)
 	for _, name := range slices.Sorted(maps.Keys(references)) {
 		for _, ref := range references[name] {
-			if ref.Kind != definition.FromURL {
+			if ref.Kind == definition.FromJob {
 				continue
 			}
-			if files, err := urlInput(name, ref.Ref); err == nil {
+			if files, err := fetchedInput(d.Input(name), ref); err == nil {
 				j.Spec.Inputs = append(j.Spec.Inputs, files...)
 			}
 		}

@@ -26,6 +26,8 @@ type reader struct {
 	files      map[string]userapi.SweepFile // by their paths
 	read       map[string]item              // the files that were read
 	folders    map[string]filelist.List
+	// resolveLink is jobs.Service.ResolveLink. Rows get their jobs later, when the caller's address is not known.
+	resolveLink func(*definition.Input, string) string
 
 	problems []definition.Problem
 	more     int // problems that did not fit
@@ -101,10 +103,10 @@ func (r *reader) cell(place, name, text string) item {
 
 // items reads the values of a parameter, input or resource, and returns them in their standard spelling.
 func (r *reader) items(place, name string, texts []string) (items []item) {
-	if r.definition.Input(name) != nil {
+	if in := r.definition.Input(name); in != nil {
 		for _, text := range texts {
 			if text != "" {
-				items = append(items, r.input(place, text))
+				items = append(items, r.input(place, r.resolveLink(in, text)))
 			}
 		}
 		return items

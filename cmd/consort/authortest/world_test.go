@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"consort/cmd/consort/cli"
+	"consort/coordinator"
 	"consort/coordinator/coordtest"
 )
 
@@ -28,8 +29,8 @@ type world struct {
 }
 
 // newWorld starts a coordinator at which alice is an author.
-func newWorld(t *testing.T) *world {
-	w := &world{World: coordtest.NewWorld(t)}
+func newWorld(t *testing.T, change ...func(*coordinator.Config)) *world {
+	w := &world{World: coordtest.NewWorld(t, change...)}
 	as := func(token string) user { return user{t: t, server: w.URL, token: token, in: strings.NewReader("")} }
 	w.alice, w.bob, w.operator = as(coordtest.Alice), as(coordtest.Bob), as(coordtest.Operator)
 	w.operator.ok("user set alice --role author")

@@ -61,7 +61,7 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if err := addParameters(cmd, f.parameters, &s); err != nil {
 		return err
 	}
-	closeFiles, err := a.addInputs(cmd, nil, f.inputs, &s)
+	closeFiles, err := a.addInputs(cmd, nil, knownCode(job.Bundle.Definition), f.inputs, &s)
 	defer closeFiles()
 	if err != nil {
 		return err

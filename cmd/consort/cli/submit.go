@@ -129,7 +129,7 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		return err
 	}
 	defer c.Close()
-	closeFiles, err := a.addInputs(cmd, c, f.inputs, &s)
+	closeFiles, err := a.addInputs(cmd, c, codeAtServer(cmd.Context(), c, s.Definition), f.inputs, &s)
 	defer closeFiles()
 	if err != nil {
 		return err
@@ -328,7 +328,7 @@ func looksLikeFile(value string) bool {
 // addInputs adds the inputs given with -f to a submission. The caller must call closeFiles, also after an error.
 // Without a server, c is nil.
 func (a *App) addInputs(
-	cmd *cobra.Command, c *userapi.Client, given []string, s *userapi.Submission,
+	cmd *cobra.Command, c *userapi.Client, code findCode, given []string, s *userapi.Submission,
 ) (closeFiles func(), err error) {
 	var files []io.Closer
 	closeFiles = func() {
@@ -343,7 +343,7 @@ func (a *App) addInputs(
 		}
 		file, isFile := strings.CutPrefix(value, "@")
 		if !isFile {
-			if value, err = completeReference(cmd, c, g, value); err != nil {
+			if value, err = completeReference(cmd, c, code, g, value); err != nil {
 				return closeFiles, err
 			}
 			s.Fields = append(s.Fields, userapi.Field{Name: name, Value: value})
@@ -384,14 +384,14 @@ func splitInput(cmd *cobra.Command, given string) (name, value string, err error
 }
 
 // completeReference completes the job's id in consort:JOB/RESULT. It refuses the name of a file without @.
-func completeReference(cmd *cobra.Command, c *userapi.Client, given, value string) (string, error) {
+func completeReference(cmd *cobra.Command, c *userapi.Client, code findCode, given, value string) (string, error) {
 	if c == nil && definition.ParseReference(value).NamesSweep() {
 		return "", usageError(cmd, "-f %s needs a server; fetch the results first, and give their files", given)
 	}
 	rest, ok := strings.CutPrefix(value, definition.ResultScheme)
 	if !ok {
-		if _, err := os.Stat(value); err == nil && looksLikeFile(value) {
-			name := strings.TrimSuffix(given, "="+value)
+		name := strings.TrimSuffix(given, "="+value)
+		if _, err := os.Stat(value); err == nil && looksLikeFile(value) && !code.takesOnlyIdentifiers(name) {
 			return "", usageError(cmd, "-f %s: to send the file, write -f %s=@%s", given, name, value)
 		}
 		return value, nil

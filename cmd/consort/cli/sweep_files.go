@@ -115,7 +115,7 @@ func (s *sweepFiles) readEach(
 		each := userapi.Each{Name: name}
 		if d.Input(name) == nil || strings.HasPrefix(values, "sweep:") {
 			each.Text = values
-		} else if each.Values, err = s.eachInput(cmd, c, name, values); err != nil {
+		} else if each.Values, err = s.eachInput(cmd, c, d, name, values); err != nil {
 			return nil, err
 		}
 		all = append(all, each)
@@ -124,11 +124,14 @@ func (s *sweepFiles) readEach(
 }
 
 // eachInput returns the values for a list of patterns and references. A comma can also be a part of a name or a URL, so
-// it divides the list only before "@" or a scheme.
-func (s *sweepFiles) eachInput(cmd *cobra.Command, c *userapi.Client, input, list string) (values []string, err error) {
+// it divides the list only before "@" or a scheme. For an input that takes identifiers, each comma divides it.
+func (s *sweepFiles) eachInput(
+	cmd *cobra.Command, c *userapi.Client, d *definition.Definition, input, list string,
+) (values []string, err error) {
 	var parts []string
+	isNoValue := func(part string) bool { return looksLikeFile(part) && !d.Input(input).Takes(definition.FromID) }
 	for part := range strings.SplitSeq(list, ",") {
-		if len(parts) > 0 && looksLikeFile(part) {
+		if len(parts) > 0 && isNoValue(part) {
 			parts[len(parts)-1] += "," + part
 		} else {
 			parts = append(parts, part)
@@ -137,11 +140,11 @@ func (s *sweepFiles) eachInput(cmd *cobra.Command, c *userapi.Client, input, lis
 
 	for _, part := range parts {
 		pattern, isFile := strings.CutPrefix(part, "@")
-		if looksLikeFile(part) {
+		if isNoValue(part) {
 			return nil, usageError(cmd, "--each %s=%s: to send files, write --each %[1]s=@'%[2]s'", input, part)
 		}
 		if !isFile {
-			if part, err = completeReference(cmd, c, input+"="+part, part); err != nil {
+			if part, err = completeReference(cmd, c, knownCode(d), input+"="+part, part); err != nil {
 				return nil, err
 			}
 			values = append(values, part)
@@ -203,6 +206,9 @@ func (s *sweepFiles) readRows(d *definition.Definition, path string) (*userapi.R
 				continue
 			}
 			found, err := findNextTo(path, strings.TrimPrefix(cell, "@"))
+			if err == nil && isIdentifier(d.Input(name), cell, found) {
+				continue
+			}
 			if err == nil {
 				line.Cells[column], err = s.add(name, found)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -153,7 +154,7 @@ func (a *App) sweepRequest(
 			return nil, nil, fmt.Errorf("--rows %s: %w", f.rows, err)
 		}
 	}
-	if err := a.readFixed(cmd, c, f, &s, files); err != nil {
+	if err := a.readFixed(cmd, c, d, f, &s, files); err != nil {
 		return nil, nil, err
 	}
 	if f.like != "" {
@@ -171,7 +172,8 @@ func (a *App) sweepRequest(
 
 // readFixed adds what applies to all rows to a submission. A file is "@" and its path.
 func (a *App) readFixed(
-	cmd *cobra.Command, c *userapi.Client, f *sweepFlags, s *userapi.Submission, files *sweepFiles,
+	cmd *cobra.Command, c *userapi.Client, d *definition.Definition, f *sweepFlags, s *userapi.Submission,
+	files *sweepFiles,
 ) (err error) {
 	if s.Settings, err = readSettingFlags(cmd); err != nil {
 		return err
@@ -187,7 +189,7 @@ func (a *App) readFixed(
 		if path, isFile := strings.CutPrefix(value, "@"); isFile {
 			value, err = files.add(name, path)
 		} else {
-			value, err = completeReference(cmd, c, given, value)
+			value, err = completeReference(cmd, c, knownCode(d), given, value)
 		}
 		if err != nil {
 			return err
@@ -309,10 +311,14 @@ func firstJob(r *userapi.SubmitSweep, d *definition.Definition, change *userapi.
 	for name, cell := range change.First[0].Cells {
 		values[name] = []string{cell}
 	}
+	isSent := func(text string) bool { // a cell has only the name of its file
+		return strings.HasPrefix(text, "@") ||
+			slices.ContainsFunc(slices.Collect(maps.Keys(r.Files)), func(p string) bool { return filepath.Base(p) == text })
+	}
 	for name, texts := range values {
 		for _, text := range texts {
 			in := d.Input(name)
-			if in != nil && slices.Contains(in.From, definition.FromUpload) &&
+			if in != nil && in.Takes(definition.FromUpload) && (!in.Takes(definition.FromID) || isSent(text)) &&
 				definition.ParseReference(text).Kind == definition.FromID {
 				s.Uploads = append(s.Uploads, userapi.Upload{Input: name, FileName: text})
 			} else {

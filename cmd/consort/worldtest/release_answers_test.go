@@ -138,8 +138,12 @@ func (o *observatory) differences(want answers) (found []string) {
 	return found
 }
 
-// answerDiff compares two answers. Objects of the JSON API may get new fields.
+// descriptors matches the service descriptors of a list of files, and the ID by which they refer to its column.
+var descriptors = regexp.MustCompile(`(?s)\n<RESOURCE type="meta" utype="adhoc:service".*?</RESOURCE>\n| ID="url"`)
+
+// answerDiff compares two answers. Objects of the JSON API may get new fields, and lists of files service descriptors.
 func answerDiff(before, after string) string {
+	before, after = descriptors.ReplaceAllString(before, ""), descriptors.ReplaceAllString(after, "")
 	var old, today any
 	if strings.Contains(before, `"prov:`) || // provenance must stay exactly as it is
 		json.Unmarshal([]byte(before), &old) != nil || json.Unmarshal([]byte(after), &today) != nil {
@@ -180,6 +184,8 @@ func TestAnswerDiff(t *testing.T) {
 		{`{"a":1}`, `status 404: {"a":1}`, false},
 		{`{"prov:role":1}`, `{"prov:role":1,"b":2}`, false},
 		{`<a/>`, `<a b="1"/>`, false},
+		{`<a/><b/>`, "<a ID=\"url\"/>\n<RESOURCE type=\"meta\" utype=\"adhoc:service\">\n</RESOURCE>\n<b/>", true},
+		{`<a/><b/>`, "<a/>\n<RESOURCE type=\"results\">\n</RESOURCE>\n<b/>", false},
 	} {
 		if diff := answerDiff(c.before, c.after); (diff == "") != c.same {
 			t.Errorf("%s and %s: the difference is %q, want same = %t", c.before, c.after, diff, c.same)

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/command"
+	"consort/coordinator/datalink"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/sweeps/export"
 	"consort/shared/userapi"
@@ -69,6 +70,9 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 	}
 	file, err := table.In(format)
 	if err != nil {
+		return err
+	}
+	if file.Codes, err = datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c)); err != nil {
 		return err
 	}
 	memory, err := response.ReserveMemory(c, response.StreamMemory)

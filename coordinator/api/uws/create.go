@@ -22,48 +22,53 @@ import (
 
 // createJob creates a job from the form and the query (UWS 1.1, section 2.2.3.1).
 func (h *Handlers) createJob(c *fiber.Ctx) error {
-	ref, name, err := h.readListName(c)
+	t, err := h.create(c, func(form *request.Form, _ string) (bool, error) { return takeRun(form) })
 	if err != nil {
 		return err
+	}
+	return response.SeeOther(c, t.url)
+}
+
+// create creates a job in the list of the path, and sets the headers about it. shallRun gets the form, and the
+// reference to the definition.
+func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref string) (bool, error)) (target, error) {
+	ref, name, err := h.readListName(c)
+	if err != nil {
+		return target{}, err
 	}
 
 	// Check the right before the body is read, so that others cannot fill the disk.
 	p := request.Principal(c)
 	if err := h.Guard.Allow(p, auth.CreateJob, auth.Definition(name)); err != nil {
-		return err
+		return target{}, err
 	}
-	key, err := request.IdempotencyKey(c)
-	if err != nil {
-		return err
+	r := jobs.CreateRequest{Definition: ref}
+	if r.Key, err = request.IdempotencyKey(c); err != nil {
+		return target{}, err
 	}
 
 	uploads := h.Jobs.Uploads(p)
 	defer uploads.Release()
 	if err := h.checkLength(c, uploads, ref); err != nil {
-		return err
+		return target{}, err
 	}
 	form, err := readForm(c, request.FormLimits(), uploads)
 	if err != nil {
-		return err
+		return target{}, err
 	}
-	run, err := takeRun(form)
-	if err != nil {
-		return err
+	if r.Run, err = shallRun(form, ref); err != nil {
+		return target{}, err
 	}
-	reuse, err := takeReuse(form)
-	if err != nil {
-		return err
+	if r.Reuse, err = takeReuse(form); err != nil {
+		return target{}, err
 	}
-	fields, err := takeJobRequest(form)
-	if err != nil {
-		return err
+	if r.Request, err = takeJobRequest(form); err != nil {
+		return target{}, err
 	}
 
-	created, err := h.Jobs.Create(request.Context(c), p, jobs.CreateRequest{
-		Definition: ref, Request: fields, Run: run, Reuse: reuse, Key: key,
-	})
+	created, err := h.Jobs.Create(request.Context(c), p, r)
 	if err != nil {
-		return err
+		return target{}, err
 	}
 	linkEarlierJob(c, created.Earlier)
 	linkRetracted(c, created.Retracted)
@@ -71,7 +76,7 @@ func (h *Handlers) createJob(c *fiber.Ctx) error {
 	if published, err := h.Definitions.Get(ref); err == nil && published.Record.Notice() != "" {
 		c.Set(userapi.DeprecatedHeader, "true")
 	}
-	return response.SeeOther(c, jobURL(c, name, created.ID))
+	return target{p, name, created.ID, jobURL(c, name, created.ID)}, nil
 }
 
 // maxWarnings limits the headers of an answer. The notes of the job have all warnings.
@@ -164,6 +169,13 @@ func takeJobRequest(f *request.Form) (jobs.Request, error) {
 	var r jobs.Request
 	if _, given, err := f.Take("ACTION"); err != nil || given {
 		return r, httperror.BadRequest("ACTION is not allowed here; POST ACTION=DELETE to the address of the job")
+	}
+	for _, upload := range f.TakeAll("UPLOAD") { // of the query; request.ParseForm has applied those of the body
+		name, from, _ := strings.Cut(upload, ",")
+		if from == "" || strings.HasPrefix(from, "param:") {
+			return r, httperror.BadRequest("UPLOAD in the query must be input,URI; send input,param:part in the body")
+		}
+		f.Add(name, from)
 	}
 	settings, err := setting.Take(f.TakeAll)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/command"
+	"consort/coordinator/datalink"
 	"consort/coordinator/jobs"
 	"consort/shared/prov"
 	"consort/shared/userapi"
@@ -60,15 +61,20 @@ func (h *Handlers) getResult(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	return h.sendResult(c, j, o, t.url)
+}
+
+// sendResult answers with the file of a result, or with the list of a collection. url is the address of the job.
+func (h *Handlers) sendResult(c *fiber.Ctx, j *jobs.Job, o *command.Output, url string) error {
 	if o.Collection {
 		h.linkProvenance(c, prov.ResultID(j.Id, o.Id))
-		return h.sendManifest(c, j, o, t.url)
+		return h.sendManifest(c, j, o, url)
 	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err
 	}
-	c.Set(fiber.HeaderContentLocation, t.url+request.EscapePath("results", o.Id, o.FileName))
+	c.Set(fiber.HeaderContentLocation, url+request.EscapePath("results", o.Id, o.FileName))
 	h.linkProvenance(c, prov.ResultID(j.Id, o.Id))
 	return response.SendFile(c, f)
 }
@@ -133,11 +139,17 @@ func (h *Handlers) sendManifest(c *fiber.Ctx, j *jobs.Job, o *command.Output, ur
 	if uws.Phase(j.Phase) == uws.Archived {
 		return httperror.NotFound("the files of this job were destroyed at the end of their retention")
 	}
+	codes, err := datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c))
+	if err != nil {
+		return err
+	}
+	services := codes.Fitting(datalink.Column{Name: votable.FileURLColumn, Result: j.Definition.Output(o.Id)})
+
 	ctx := request.Context(c)
 	return response.Stream(c, votable.ContentType, func(w *bufio.Writer, flush func() error) {
 		ctx, cancel := context.WithTimeout(ctx, manifestTime)
 		defer cancel()
-		if err := h.writeManifest(ctx, w, flush, j, o, url); err == nil {
+		if err := h.writeManifest(ctx, w, flush, j, o, url, services); err == nil {
 			_ = flush() // it fails only if the client has disconnected
 		}
 	})
@@ -145,8 +157,9 @@ func (h *Handlers) sendManifest(c *fiber.Ctx, j *jobs.Job, o *command.Output, ur
 
 func (h *Handlers) writeManifest(
 	ctx context.Context, w io.Writer, flush func() error, j *jobs.Job, o *command.Output, url string,
+	services []votable.Service,
 ) error {
-	m, err := votable.NewFileListWriter(w, o.Id, "Files of result "+o.Id+" of job "+j.Id)
+	m, err := votable.NewFileListWriter(w, o.Id, "Files of result "+o.Id+" of job "+j.Id, services...)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
-// Package uws is the API of UWS 1.1: job lists at /rest/<name>, everything below them, and the VOSI documents. Package
-// jobs does what the requests ask for, and shared/uws writes the documents.
+// Package uws is the API of UWS 1.1: job lists at /rest/<name>, and everything below them. It also has the VOSI
+// documents, DALI's /sync/<name>, and DataLink's service descriptors. Package jobs does what the requests ask for, and
+// shared/uws writes the documents.
 //
 // Each definition has a job list. Its address has the name of the definition, one of its aliases, or <name>@<version>:
 // a job created there uses that version. Links always have the name.
@@ -64,6 +65,11 @@ func New(cfg Config) *Handlers {
 func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/capabilities", h.getCapabilities)
 	r.Get("/availability", h.getAvailability)
+
+	r.Get("/descriptor/:list", h.getDescriptor)
+	r.Get("/sync/:list", h.getSync)
+	r.Post("/sync/:list", h.runSync)
+	r.Get("/sync/:list/:id", h.continueSync)
 
 	r.Get("/rest/:list", h.getList)
 	r.Post("/rest/:list", h.createJob)

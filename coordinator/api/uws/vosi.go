@@ -22,7 +22,11 @@ func (h *Handlers) getCapabilities(c *fiber.Ctx) error {
 	}
 	doc.Services = []uws.Service{provformat.VOSIService(request.Base(c))}
 	for _, e := range entries {
-		doc.JobLists = append(doc.JobLists, uws.JobList{URL: listURL(c, e.Definition.Name), Description: e.Definition.Title})
+		doc.JobLists = append(doc.JobLists, uws.JobList{
+			URL:         listURL(c, e.Definition.Name),
+			SyncURL:     request.Base(c) + request.EscapePath("sync", e.Definition.Name),
+			Description: e.Definition.Title,
+		})
 	}
 	if request.Principal(c).Anonymous && request.GetInfo(c).CanLogin {
 		response.Challenge(c)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/definition"
 	"consort/shared/returned"
 	"consort/shared/xmltext"
 )
@@ -13,6 +14,11 @@ type column struct {
 	name, unit, ucd, description string
 	isOurs                       bool          // it keeps its name if another column has the same
 	declared                     returned.Type // its type if all cells are empty
+
+	result *definition.Output // its cells are links to this result
+	jobOf  string             // its cells are the ids of jobs of this code
+
+	hasMixedUnits bool // another column has the unit of each row
 
 	found   returned.Type // fits all cells; "" while all were empty
 	filled  int64         // cells that are not empty

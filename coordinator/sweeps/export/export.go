@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"consort/coordinator/command"
+	"consort/coordinator/datalink"
 	"consort/shared/votable"
 )
 
@@ -87,6 +88,8 @@ func FormatNamed(name string) (*Format, error) {
 type File struct {
 	// Notes report what is missing, renamed or changed. Each is one line. Formats with comments contain them, too.
 	Notes []string
+	// Codes are those for which a VOTable gets service descriptors, if they fit its columns.
+	Codes datalink.Catalogue
 
 	table   *Table
 	format  *Format

@@ -54,7 +54,10 @@ func (t *sheetTable) add(c column, cell func(row int) string) {
 }
 
 func columnOf(c sweeps.Column) column {
-	return column{name: c.Name, unit: c.Unit, ucd: c.UCD, description: c.Description, declared: c.Type}
+	return column{
+		name: c.Name, unit: c.Unit, ucd: c.UCD, description: c.Description, declared: c.Type,
+		hasMixedUnits: c.UnitOf != nil,
+	}
 }
 
 func (t *sheetTable) addValues() {
@@ -76,6 +79,9 @@ func (t *sheetTable) addState() {
 		if ours.isOurs = true; c.Name == "reason" {
 			cell = func(row int) string { return oneLine(c.Cell(row)) }
 		}
+		if c.Name == "job" {
+			ours.jobOf = t.sheet.Record.Definition
+		}
 		if !c.IsForConditions {
 			t.add(ours, cell)
 		}
@@ -85,6 +91,7 @@ func (t *sheetTable) addState() {
 func (t *sheetTable) addLinks(link func(job, result string) string) {
 	for _, o := range t.sheet.Definition.Outputs {
 		c := column{name: o.Name + "_url", ucd: "meta.ref.url", description: "Result " + o.Name, declared: returned.Text}
+		c.result = &o
 		t.add(c, func(row int) string {
 			if r := t.sheet.Row(row); !r.Expired && resultOf(r, o.Name) != nil {
 				return link(r.Job, o.Name)

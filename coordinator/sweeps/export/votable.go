@@ -3,6 +3,7 @@ package export
 import (
 	"bufio"
 
+	"consort/coordinator/datalink"
 	"consort/shared/returned"
 	"consort/shared/votable"
 	"consort/shared/xmltext"
@@ -19,7 +20,7 @@ var votableTypes = map[returned.Type]votable.Datatype{
 }
 
 func votableMeta(f *File) votable.Meta {
-	meta := votable.Meta{Name: f.table.name}
+	meta := votable.Meta{Name: f.table.name, Services: f.Codes.Fitting(linkColumns(f)...)}
 	for _, note := range f.Notes {
 		meta.Infos = append(meta.Infos, votable.Info{Name: "note", Value: note})
 	}
@@ -36,6 +37,17 @@ func votableMeta(f *File) votable.Meta {
 		meta.Fields = append(meta.Fields, field)
 	}
 	return meta
+}
+
+// linkColumns returns the columns of the table with their names in the file, and with the units that the code wrote.
+func linkColumns(f *File) (all []datalink.Column) {
+	for i, c := range f.table.columns {
+		all = append(all, datalink.Column{
+			Name: f.columns[i].name, Unit: c.unit, IsNumber: c.kind().IsNumber() && !c.isOurs && !c.hasMixedUnits,
+			Result: c.result, JobOf: c.jobOf,
+		})
+	}
+	return all
 }
 
 func writeVOTable(f *File, w *bufio.Writer) error {

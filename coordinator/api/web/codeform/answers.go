@@ -20,6 +20,7 @@ import (
 //	NAME.kept            the encrypted value of a secret parameter, which the page does not show
 //	NAME.from            the chosen source of an input
 //	NAME.url, NAME.ref   files of an input, one on each line
+//	NAME.id              identifiers of files, one on each line
 //	NAME.job             results chosen from a list
 //	NAME.search          words by which that list is made; NAME.searched has those of the list in the form
 //	NAME.sweep           a result of the rows of a sweep
@@ -164,6 +165,7 @@ func (f *codeForm) request(a *answers) jobs.Request {
 		}
 		r.Uploads = append(r.Uploads, uploads...)
 	}
+	r.Parameters = f.Jobs.ResolveLinks(f.ctx, f.code, r.Parameters)
 	return r
 }
 

@@ -1,6 +1,7 @@
 package codeform
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,11 +23,9 @@ const (
 	fromSweep = "sweep" // one job for each row of a sweep
 )
 
-// formSources are the sources that a form offers. The coordinators do not find files by their id yet.
-var formSources = []definition.Source{definition.FromUpload, definition.FromURL, definition.FromJob}
-
 var sourceTitles = map[definition.Source]string{
 	definition.FromUpload: "Upload a file", definition.FromURL: "From a URL", definition.FromJob: "Result of an earlier job",
+	definition.FromID: "By its identifier",
 }
 
 // inputAnswer has the files that a user gave for an input.
@@ -107,6 +106,7 @@ func (f *codeForm) readReferences(answer *inputAnswer, in *definition.Input, for
 		}
 		add(definition.FromURL, text)
 	}
+	add(definition.FromID, lines(strings.Join(form.TakeAll(in.Name+".id"), "\n"))...)
 	typed := lines(strings.Join(form.TakeAll(in.Name+".ref"), "\n"))
 	add(definition.FromJob, typed...)
 	if chosen := nonEmpty(form.TakeAll(in.Name + ".job")); in.Multiplicity.Many() || len(typed) == 0 {
@@ -118,11 +118,12 @@ func (f *codeForm) readReferences(answer *inputAnswer, in *definition.Input, for
 			answer.kept = append(answer.kept, keptFile{value: text, label: label, reference: text})
 			continue
 		}
-		if definition.ParseReference(text).Kind == definition.FromURL {
-			add(definition.FromURL, text)
-		} else {
-			add(definition.FromJob, text)
+		text = f.Jobs.ResolveLink(f.ctx, in, text)
+		kind := definition.ParseReference(text).Kind
+		if kind == definition.FromID && !in.Takes(kind) { // the form has no field for it
+			kind = definition.FromJob
 		}
+		add(kind, text)
 	}
 }
 
@@ -136,12 +137,12 @@ func (answer *inputAnswer) source(in *definition.Input) string {
 	case answer.sweep != "":
 		return fromSweep
 	}
-	for _, kind := range formSources {
+	for _, kind := range definition.Sources {
 		if len(answer.texts[kind]) > 0 {
 			return string(kind)
 		}
 	}
-	for _, kind := range formSources {
+	for _, kind := range definition.Sources {
 		if in.Required && slices.Contains(in.From, kind) {
 			return string(kind)
 		}
@@ -198,7 +199,7 @@ func (answer *inputAnswer) chosen(in *definition.Input) (references []string, up
 			}
 		}
 	}
-	for _, kind := range formSources {
+	for _, kind := range definition.Sources {
 		// A source that the input does not have counts too: the user then reads what is wrong.
 		if answer.from == "" || answer.from == string(kind) {
 			references = append(references, answer.texts[kind]...)
@@ -237,6 +238,9 @@ func (f *codeForm) earlierFiles() []earlierFile {
 		file := earlierFile{in.Name, references[i], fileLabel(in.FileName, in.Size)}
 		if in.Source == command.Input_URL {
 			file.reference = in.Url
+			if declared := f.code.Input(in.Name); declared != nil {
+				file.reference = cmp.Or(jobs.IdentifierOf(declared, in.Url), in.Url)
+			}
 		}
 		files = append(files, file)
 	}
@@ -272,7 +276,8 @@ type inputField struct {
 	Sources                []choice // to choose one of; none if the input can have several files
 	Kept                   []choice
 	Upload, URL, Job       bool // the controls that are shown
-	URLs, References       string
+	ByID                   bool
+	URLs, References, IDs  string
 	Search                 string
 	Sweeps                 []choice // results of the rows of sweeps
 	Each                   bool
@@ -283,12 +288,13 @@ type inputField struct {
 }
 
 func (answer *inputAnswer) field(in *definition.Input, results *resultList, problem string) inputField {
-	has := func(s definition.Source) bool { return slices.Contains(in.From, s) }
+	has := in.Takes
 	shown := inputField{
 		ID: fieldID(in.Name), Name: in.Name, Title: in.Title, About: aboutInput(in),
 		Required: in.Required, Many: in.Multiplicity.Many(),
 		Upload: has(definition.FromUpload), URL: has(definition.FromURL), Job: has(definition.FromJob),
-		URLs:   strings.Join(answer.texts[definition.FromURL], "\n"),
+		URLs: strings.Join(answer.texts[definition.FromURL], "\n"),
+		ByID: has(definition.FromID), IDs: strings.Join(answer.texts[definition.FromID], "\n"),
 		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
 		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem,
 	}
@@ -324,7 +330,7 @@ func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choic
 	} else if !in.Required {
 		all = append(all, choice{Value: fromNone, Title: "No file"})
 	}
-	for _, s := range formSources {
+	for _, s := range definition.Sources {
 		if slices.Contains(in.From, s) {
 			all = append(all, choice{Value: string(s), Title: sourceTitles[s]})
 		}

@@ -83,6 +83,10 @@ func (c *call) addInput(answer *inputAnswer, in *definition.Input) {
 	}
 	names = append(names, answer.unsentFiles()...)
 	if len(references)+len(names) == 0 && in.Required && in.Default == "" {
+		if in.Takes(definition.FromID) && !in.Takes(definition.FromUpload) {
+			c.fields = append(c.fields, callField{name: in.Name, value: "IDENTIFIER", isInput: true})
+			return
+		}
 		names = []string{path.Base("/" + in.File)}
 	}
 	for _, name := range names {

@@ -3,7 +3,6 @@ package codeform
 import (
 	"path"
 	"slices"
-	"strings"
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/command"
@@ -129,13 +128,8 @@ func resultLabel(out *command.Output) string {
 // number of files. From format 2, every input takes a collection. The type of a folder is not known, so it always
 // fits.
 func canUse(format int, in *definition.Input, out *command.Output) bool {
-	kind := func(t string) string {
-		t, _, _ = strings.Cut(t, ";")
-		return strings.ToLower(strings.TrimSpace(t))
-	}
 	if out.Folder {
 		return format >= 2
 	}
-	hasType := slices.ContainsFunc(in.ContentType, func(t string) bool { return kind(t) == kind(out.ContentType) })
-	return (hasType || len(in.ContentType) == 0) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
+	return in.IsMeantFor(out.ContentType) && (!out.Collection || in.Multiplicity.Many() || format >= 2)
 }

@@ -155,7 +155,8 @@ func (s *submit) nameFiles(in *definition.Input, column int, files []string) {
 		}
 		cell := line.Cells[column]
 		name := path.Base(strings.TrimPrefix(cell, "@"))
-		isReference := strings.Contains(cell, ":") && !strings.HasPrefix(cell, "@") && byName[cell] == ""
+		mayBeReference := strings.Contains(cell, ":") || in.Takes(definition.FromID) && byName[name] == ""
+		isReference := mayBeReference && !strings.HasPrefix(cell, "@") && byName[cell] == ""
 		if isReference {
 			continue
 		}

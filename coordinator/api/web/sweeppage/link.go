@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
+	"consort/coordinator/datalink"
 	"consort/coordinator/pki"
 	"consort/coordinator/sweeps/export"
 )
@@ -58,6 +59,9 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 	resultURL := func(job, result string) string { return list + job + "/results/" + result }
 	file, err := export.OfSweep(sheet, rows, resultURL).In(format)
 	if err != nil {
+		return err
+	}
+	if file.Codes, err = datalink.NewCatalogue(h.Definitions, link.User, request.Base(c)); err != nil {
 		return err
 	}
 	memory, err := response.ReserveMemory(c, response.StreamMemory)

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
+	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/sweeps"
 )
@@ -32,6 +33,8 @@ type Config struct {
 	Guard   *auth.Guard
 	Feeds   *live.Feeds
 	LinkKey []byte // signs links to tables; the same on all nodes
+
+	Definitions *definitions.Service
 }
 
 // Handlers answers the requests.
