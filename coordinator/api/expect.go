@@ -11,7 +11,7 @@ import (
 
 // uploadRoutes match the requests that can have large files. Their handlers change nothing before they read the body.
 var uploadRoutes = regexp.MustCompile(
-	`^(POST /rest/[^/]+(/[^/]+/parameters)?|PUT /rest/[^/]+/[^/]+/parameters/[^/]+|` +
+	`^(POST /rest/[^/]+(/[^/]+/parameters)?|POST /sync/[^/]+|PUT /rest/[^/]+/[^/]+/parameters/[^/]+|` +
 		`POST /api/v1/(definitions|jobs|jobs/[^/]+/repeat)|PATCH /api/v1/jobs/[^/]+)$`)
 
 // answerExpect answers "Expect: 100-continue" (RFC 9110, section 10.1.1). fasthttp would let the client send the body
