@@ -306,7 +306,7 @@ func (o *owner) find(request string, a *coordtest.Answer) string {
 	if err != nil {
 		known = request
 	}
-	for part := range strings.FieldsFuncSeq(known, func(r rune) bool { return strings.ContainsRune("/?&= :.@", r) }) {
+	for part := range strings.FieldsFuncSeq(known, func(r rune) bool { return strings.ContainsRune(`/?&= :.@"`, r) }) {
 		if len(part) >= 20 || strings.Contains(part, o.mark()) {
 			text = strings.ReplaceAll(text, part, "")
 		}
