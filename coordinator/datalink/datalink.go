@@ -1,6 +1,6 @@
 // Package datalink describes codes as services of IVOA DataLink, so that a row of a table can open the form of a code.
-// Clients call such a service by GET, so its address is always that of the form, and never starts a job. Package votable
-// writes the descriptors.
+// Clients call such a service by GET, so its address is always that of the form, and never starts a job. Package
+// votable writes the descriptors.
 package datalink
 
 import (

@@ -36,19 +36,43 @@ func (l *log) Propose(_ context.Context, c *command.Command) (*command.Result, e
 
 func (l *log) WaitRead(context.Context) error { return nil }
 
-// TestGetAfterPublish checks that Get returns new versions, although it has a cache.
-func TestGetAfterPublish(t *testing.T) {
+func newService(t *testing.T) (*definitions.Service, *log) {
 	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
 	store, err := state.Open(state.Config{Dir: filepath.Join(dir, "state"), Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer store.Close()
+	t.Cleanup(func() { store.Close() })
 	contents, err := content.Open(content.Config{Dir: filepath.Join(dir, "content"), Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := definitions.New(&log{Store: store}, store, contents, auth.New(auth.Config{}, store.Accounts()))
+	l := &log{Store: store}
+	return definitions.New(l, store, contents, auth.New(auth.Config{}, store.Accounts())), l
+}
+
+func TestCutNetworkNeedsItsLevel(t *testing.T) {
+	s, l := newService(t)
+	bundle, err := definition.FromFiles(map[string][]byte{"definition.toml": []byte("format = 2\nname = 'a'\n" +
+		"version = '1'\ntitle = 'A'\nresources.network = false\nrun.command = ['true']\n" +
+		"output = [{ name = 'o', main = true, file = 'o' }]")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, level := range []uint32{command.LevelSweeps, command.LevelPortals} {
+		raise := command.New(command.PrincipalLeader, &command.FeatureLevel{Level: level})
+		if _, err := command.Do(t.Context(), l, raise); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Publish(t.Context(), bundle); (err == nil) != (level == command.LevelPortals) {
+			t.Errorf("publish at level %d: %v; want success only from level %d", level, err, command.LevelPortals)
+		}
+	}
+}
+
+// TestGetAfterPublish checks that Get returns new versions, although it has a cache.
+func TestGetAfterPublish(t *testing.T) {
+	s, _ := newService(t)
 	if _, err := s.Get("one"); !errors.Is(err, definitions.ErrNotFound) {
 		t.Errorf("before anything is published: %v", err)
 	}

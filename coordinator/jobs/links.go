@@ -13,7 +13,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-// This file recognises links to files of this cluster. A site could not fetch them, because it has no login of the user.
+// This file recognises links to files of this cluster. A site could not fetch them, because it lacks the user's login.
 
 type baseKey struct{}
 
@@ -81,7 +81,7 @@ var (
 	uwsInputPath  = regexp.MustCompile(`^/rest/[^/]+/(\w+)/parameters/(\w+)(?:\.([0-9]+))?/?$`)
 )
 
-// referenceAt returns the reference to the file at a path of this server, or "". Logs and provenance have no references.
+// referenceAt returns the reference to the file at a path of this server, or "". Logs and provenance have none.
 func referenceAt(path string) string {
 	if m := uwsInputPath.FindStringSubmatch(path); m != nil && ids.ValidJob(m[1]) {
 		return definition.ResultScheme + m[1] + "/" + definition.InputPrefix + m[2] + "/" + cmp.Or(m[3], "1")

@@ -18,7 +18,7 @@ func (in *Input) URLOf(id string) string {
 	return strings.Replace(in.URL, "{ID}", encoded, 1)
 }
 
-// IsMeantFor reports whether the input declares a media type, or declares none. Parameters such as charset do not count.
+// IsMeantFor reports whether the input declares a media type, or none. Parameters such as charset do not count.
 func (in *Input) IsMeantFor(contentType string) bool {
 	return len(in.ContentType) == 0 ||
 		slices.ContainsFunc(in.ContentType, func(t string) bool { return BareType(t) == BareType(contentType) })

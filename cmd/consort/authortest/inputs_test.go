@@ -1,6 +1,7 @@
 package authortest
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -44,6 +45,16 @@ func (u user) wantCells(sweep, column string, want ...string) {
 	}
 }
 
+// createByJSON creates a job of alice with one value, and returns its id.
+func (w *world) createByJSON(code, name, value string) string {
+	w.T.Helper()
+	body, _ := json.Marshal(map[string]any{"definition": code, "values": map[string]string{name: value}})
+	a := w.Want(http.StatusCreated, w.Do(coordtest.Request{
+		Method: "POST", Path: "/api/v1/jobs", Token: coordtest.Alice, Type: "application/json", Body: bytes.NewReader(body),
+	}))
+	return decode[userapi.Job](w.T, a.Text()).ID
+}
+
 func TestInputsByIdentifier(t *testing.T) {
 	w := newWorld(t, coordtest.WithCutout)
 	t.Chdir(filepath.Dir(write(t, filepath.Join(t.TempDir(), "M31"), "a file with the name of an identifier")))
@@ -51,6 +62,7 @@ func TestInputsByIdentifier(t *testing.T) {
 	const id, encoded = "ivo://x/y?NGC 1+2&3", "ivo%3A%2F%2Fx%2Fy%3FNGC%201%2B2%263"
 	first := coordtest.JobID(w.CreateAs(coordtest.Alice, "cutout", "image", id))
 	w.alice.wantFetched(first, encoded)
+	w.alice.wantFetched(w.createByJSON("cutout", "image", id), encoded)
 	w.alice.wantFetched(w.alice.ok("job submit --draft --like "+first), encoded)
 	m31 := w.alice.ok("job submit cutout --draft -f image=M31")
 	w.alice.wantFetched(m31, "M31")
@@ -90,8 +102,8 @@ func TestTryFetchesByIdentifier(t *testing.T) {
 	}))
 	defer archive.Close()
 	dir := filepath.Join(t.TempDir(), "try")
-	code := folder(t, source("mine", "1", "input = [{ name = 'image', from = ['id'], url = '"+archive.URL+"/get?ID={ID}' }]"),
-		"cat image >answer.txt")
+	input := "input = [{ name = 'image', from = ['id'], url = '" + archive.URL + "/get?ID={ID}' }]"
+	code := folder(t, source("mine", "1", input), "cat image >answer.txt")
 	policy := write(t, filepath.Join(t.TempDir(), "policy.toml"), "format = 1\nfetch.urls = ['"+archive.URL+"/']\n")
 	user{t: t}.ok("definition try", code, "-d", dir, "--policy", policy, "-f", "image=J0437+4715")
 	wantFile(t, `"J0437+4715"`+"\n", dir, "job/work/answer.txt")
@@ -149,7 +161,9 @@ func TestLinksAsInputs(t *testing.T) {
 	sent := w.PostAs(coordtest.Alice, "/codes/trial", http.StatusSeeOther, "extra.from", "url", "extra.url", link)
 	w.alice.ok("sweep submit trial --name scan --each extra=" + link)
 	coordtest.WaitFor(t, "the row has a job", func() bool { return w.alice.rows("scan")[0].Job != "" })
-	for _, job := range []string{sent.Header.Get("Location"), w.alice.rows("scan")[0].Job} {
+	for _, job := range []string{
+		sent.Header.Get("Location"), w.alice.rows("scan")[0].Job, w.createByJSON("trial", "extra", link),
+	} {
 		if got := inputOf(job); got.FromJob != first {
 			t.Errorf("%s has the input %+v, want the result of %s", job, got, first)
 		}

@@ -147,7 +147,8 @@ func TestBrowsersStartNothingByGET(t *testing.T) {
 			}
 		}
 	}
-	w.Want(http.StatusOK, w.Do(coordtest.Request{Method: "GET", Path: "/account", Header: http.Header{"Cookie": {session}}}))
+	loggedIn := coordtest.Request{Method: "GET", Path: "/account", Header: http.Header{"Cookie": {session}}}
+	w.Want(http.StatusOK, w.Do(loggedIn))
 	wantJobs(w, coordtest.Alice, 0)
 	wantJobs(w, "", 0)
 }
