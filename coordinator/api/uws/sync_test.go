@@ -78,7 +78,7 @@ func TestSyncErrors(t *testing.T) {
 		"RESPONSEFORMAT=votable": "supported: text/plain",
 		"PHASE=ABORT":            "must be RUN",
 		"UPLOAD=data,param:x":    "in the body",
-		"UPLOAD=data,ivo:x":    "neither a file nor a reference",
+		"UPLOAD=data,ivo:x":      "neither a file nor a reference",
 	} {
 		w.WantWords(w.Want(http.StatusBadRequest, w.Get("/sync/trial?"+query)).Text(), words)
 	}
