@@ -91,7 +91,7 @@ var layers = [][]string{
 // which must not import each other.
 var apiLayers = []string{
 	"coordinator/api", "routes", "coordinator/api/live", "coordinator/api/page", "coordinator/api/provformat",
-	"coordinator/api/response", "coordinator/api/request", "coordinator/api/httperror",
+	"coordinator/api/response", "coordinator/api/request", "coordinator/api/httperror", "coordinator/api/route",
 }
 
 // isLeaf reports whether a package is in the lowest layer.

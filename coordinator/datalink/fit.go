@@ -1,6 +1,7 @@
 package datalink
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -59,7 +60,11 @@ func (c Catalogue) Fitting(columns ...Column) []votable.Service {
 		}
 	}
 	all := slices.Concat(again, typed, untyped)
-	return all[:min(len(all), maxServices)]
+	if left := len(all) - maxServices; left > 0 {
+		all = all[:maxServices]
+		all[maxServices-1].Description += fmt.Sprintf(". %d more services are left out; see %s/codes", left, c.Base)
+	}
+	return all
 }
 
 // inputFor returns the first input of a code that is meant for a result, or nil. An input that names no type counts

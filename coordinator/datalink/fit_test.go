@@ -3,6 +3,7 @@ package datalink
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -47,7 +48,8 @@ func TestFitting(t *testing.T) {
 	}
 
 	c.Codes = slices.Repeat(c.Codes, maxServices)
-	if all := c.Fitting(curve); len(all) != maxServices || all[maxServices-1].Name != "fold on curve" {
+	if all := c.Fitting(curve); len(all) != maxServices || all[maxServices-1].Name != "fold on curve" ||
+		!strings.Contains(all[maxServices-1].Description, "more services are left out") {
 		t.Errorf("got %d descriptors, want the %d that name the type", len(all), maxServices)
 	}
 }

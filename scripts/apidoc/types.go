@@ -51,7 +51,9 @@ func fieldValue() *jsonschema.Schema {
 			{Type: "string"}, {Type: "number"}, {Type: "boolean"},
 		}, more...)}
 	}
-	arrayOf := func(item *jsonschema.Schema) *jsonschema.Schema { return &jsonschema.Schema{Type: "array", Items: item} }
+	arrayOf := func(item *jsonschema.Schema) *jsonschema.Schema {
+		return &jsonschema.Schema{Type: "array", Items: item}
+	}
 	return scalarOr(arrayOf(scalarOr(arrayOf(scalarOr()))), &jsonschema.Schema{Type: "null"})
 }
 

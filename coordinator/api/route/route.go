@@ -130,7 +130,9 @@ func (r *Route) Answer(a Answer) *Route {
 }
 
 // Gives adds the answer 200 with JSON.
-func (r *Route) Gives(answer any) *Route { return r.Answer(Answer{Status: http.StatusOK, JSON: answer}) }
+func (r *Route) Gives(answer any) *Route {
+	return r.Answer(Answer{Status: http.StatusOK, JSON: answer})
+}
 
 // Creates adds the answer 201 with JSON. For nil, its body is the text of the status.
 func (r *Route) Creates(answer any) *Route {
