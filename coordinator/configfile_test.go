@@ -36,6 +36,14 @@ func TestTokenErrors(t *testing.T) {
 		{"data = 'd'\n[mail]\nserver = 'm:25'\nfrom = 'a@b.c'\n", ":2: mail: needs public_url"},
 		{"data = 'd'\n[mail]\nserver = 'm'\nfrom = 'a@b.c'\n", ":3: mail.server: must be an address"},
 		{"data = 'd'\nwebhook_networks = ['10.1']\n", ":2: webhook_networks[0]: "},
+		{"data = 'd'\norigins = ['*']\n", `:2: origins[0]: "*" has a wildcard`},
+		{"data = 'd'\norigins = ['https://a', 'portal.org']\n", `:2: origins[1]: "portal.org" is no origin`},
+		{"data = 'd'\norigins = ['null']\n", `:2: origins[0]: "null" is no origin`},
+		{"data = 'd'\norigins = ['https://a/tools']\n", `:2: origins[0]: "https://a/tools" has a path`},
+		{"data = 'd'\norigins = ['https://münchen.de']\n", `:2: origins[0]: "https://münchen.de" has a host that is not`},
+		{"data = 'd'\norigins = ['https://a:70000']\n", `:2: origins[0]: "https://a:70000" has a port above`},
+		{"data = 'd'\n[web]\nlogo = 'none.png'\n", ":3: web.logo: open "},
+		{"data = 'd'\n[web]\nlogo = 'coordinator.toml'\n", ":3: web.logo: /"},
 		{"data = 'd'\nhtpp = 'x'\n", ":2: htpp: unknown key"},
 		{"data = 'd'\n[openid]\nissuer = 'https://iam.example.org'\nclient_id = 'c'\n", ""},
 		{"data = 'd'\n[openid_providers.orcid]\nissuer = 'https://o.example'\nclient_id = 'c'\n", ""},
@@ -91,5 +99,17 @@ func TestMistakesThatOnlyWarn(t *testing.T) {
 	if err != nil || f.Data != "/home/ada/consort" || len(f.Warnings) != 1 ||
 		!strings.Contains(f.Warnings[0], ":2: file: unknown key") {
 		t.Errorf("got %+v, %v; want the data in the home folder, and a warning about the table", f, err)
+	}
+}
+
+func TestOriginsAsBrowsersSendThem(t *testing.T) {
+	for written, want := range map[string]string{
+		"https://portal.example.org": "https://portal.example.org", " HTTPS://Portal.Org:443/ ": "https://portal.org",
+		"http://localhost:8000": "http://localhost:8000", "http://a:80": "http://a", "https://a:80": "https://a:80",
+		"http://[::1]:8000/": "http://[::1]:8000", "http://[::1]": "http://[::1]",
+	} {
+		if got, err := parseOrigin(written); got != want || err != nil {
+			t.Errorf("origin %q: got %q, %v; want %q", written, got, err, want)
+		}
 	}
 }

@@ -46,6 +46,7 @@ var changes = map[route][]string{
 	{"PUT", "/api/v1/access"}:                     {`{"kind":"definition","name":"MARK-code","users":["bob","alice"]}`},
 	{"POST", "/login"}:                            {"token=wrong&next=/jobs/JOB"},
 	{"POST", "/logout"}:                           {""},
+	{"POST", "/login/portal"}:                     {"origin=https://other.example&codes=MARK-code"},
 	{"POST", "/login/program"}:                    {"request=wrong"},
 	{"POST", "/api/v1/login"}:                     {`{"sha256":"00","machine":"x","scope":"all","days":1}`},
 	{"DELETE", "/api/v1/users/:name/openid"}:      {""},

@@ -92,6 +92,7 @@ func startPrivacy(t *testing.T) *privacy {
 			files[o.privateCode()+"/definition.toml"] = &fstest.MapFile{Data: []byte(text)}
 		}
 		c.Definitions = append(c.Definitions, definitions.Folder{Name: "private", FS: files})
+		c.Origins = []string{portalOrigin}
 	})}
 	list, err := w.RouteList()
 	if err != nil {

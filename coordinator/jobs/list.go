@@ -121,8 +121,8 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 }
 
 // Counts returns how many jobs that p may see are in each phase, without archived ones. Phases without jobs are missing.
-// With an owner, it counts only the jobs of this owner. Jobs are not counted by code, so a token that is limited to codes
-// gets no counts.
+// With an owner, it counts only the jobs of this owner. Jobs are not counted by code, so a token that is limited to
+// codes gets no counts.
 func (s *Service) Counts(ctx context.Context, p auth.Principal, owner string) (map[string]int, error) {
 	counts := map[string]int{}
 	query, none, err := s.stateQuery(p, Query{Owner: owner})

@@ -1,13 +1,9 @@
 // Every page can be used by everybody: with a screen reader, in light and dark, and on a phone.
 
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-import { createRequire } from "node:module";
+import { violations } from "./axe.mjs";
 import { play } from "./browser.mjs";
 import { abort, run, runSweep, servers, submit, sunspotsFile, waitFor } from "./jobs.mjs";
-
-const axe = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const standard = { type: "tag", values: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"] };
 
 /** colours are the rules that depend on the theme. */
 const colours = ["color-contrast", "link-in-text-block"];
@@ -34,14 +30,6 @@ async function makeJobs() {
     "not found": "/nothing",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
-}
-
-/** violations returns what axe finds on a page, with all rules of the standard or with some. */
-async function violations(page, runOnly = standard) {
-  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe);
-  const found = await page.evaluate((options) => window.axe.run(options), { runOnly });
-  return found.violations.map((v) => `${v.help} (${v.id})\n` +
-    v.nodes.slice(0, 3).map((n) => `    ${n.html.slice(0, 200)}\n    ${n.any[0]?.message ?? ""}`).join("\n"));
 }
 
 /** tooWide names the elements that make a phone scroll sideways. */

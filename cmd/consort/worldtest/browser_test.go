@@ -37,7 +37,11 @@ func TestBrowser(t *testing.T) {
 		t.Fatalf("no plays in %s: %v", folder, err)
 	}
 
-	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", openIDConfig(t, node, folder))
+	listed, unlisted := httptest.NewUnstartedServer(nil), httptest.NewUnstartedServer(nil)
+	origins := fmt.Sprintf("origins = ['http://%s']", listed.Listener.Addr())
+	open, guarded := newDev(t, "", "testdata/browser"), newStandalone(t, "", "", origins, openIDConfig(t, node, folder))
+	servePortal(t, listed, guarded.url)
+	servePortal(t, unlisted, guarded.url)
 	tokens, err := json.Marshal(map[string]string{"alice": aliceToken, "bob": bobToken, "operator": operatorToken})
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +52,7 @@ func TestBrowser(t *testing.T) {
 		guarded.startCoordinator(t, "") // it runs until the end of the whole test
 	}
 	env := append(os.Environ(), "CONSORT_OPEN="+open.url, "CONSORT_GUARDED="+guarded.url,
+		"CONSORT_PORTAL="+listed.URL, "CONSORT_UNLISTED="+unlisted.URL,
 		"CONSORT_TOKENS="+string(tokens), "CONSORT_RESTART="+restarts.url, "NO_COLOR=1", "NO_PROXY=*", "no_proxy=*")
 	for _, path := range plays {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".test.mjs"), func(t *testing.T) {
@@ -58,6 +63,24 @@ func TestBrowser(t *testing.T) {
 			restarts.runPlay(t, cmd, restart)
 		})
 	}
+}
+
+// servePortal starts a server with examples/portal, whose page uses the coordinator at a URL.
+func servePortal(t *testing.T, server *httptest.Server, coordinator string) {
+	t.Helper()
+	const folder = "../../../examples/portal"
+	index, err := os.ReadFile(folder + "/index.html")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", http.FileServer(http.Dir(folder)))
+	mux.HandleFunc("/{$}", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(bytes.ReplaceAll(index, []byte("http://127.0.0.1:8080"), []byte(coordinator)))
+	})
+	server.Config.Handler = mux
+	server.Start()
+	t.Cleanup(server.Close)
 }
 
 // restarts lets a play restart a server: it sends a POST request to url, which is answered after the restart.

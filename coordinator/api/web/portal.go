@@ -97,7 +97,8 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 	}
 
 	p := &portalPage{
-		Action: page.Root(c) + portalLoginPath, Origin: origin, User: user.Name, Life: page.Duration(accounts.PortalTokenLife),
+		Action: page.Root(c) + portalLoginPath, Origin: origin, User: user.Name,
+		Life: page.Duration(accounts.PortalTokenLife),
 	}
 	for _, id := range jobIDs {
 		if j, err := h.Jobs.Head(request.Context(c), user, "", id); err == nil && j.Owner == user.Name {

@@ -28,7 +28,7 @@ type welcome struct {
 type textPart struct{ Text, URL string }
 
 var (
-	emptyLine = regexp.MustCompile(`\n\s*\n`)
+	emptyLine = regexp.MustCompile(`\s*\n\s*\n\s*`)
 	// textLink does not take the punctuation that ends a sentence.
 	textLink = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
 )

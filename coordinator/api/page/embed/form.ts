@@ -166,17 +166,15 @@ export class FormElement extends LiveElement {
   /** #showProblems shows each problem at its field, and the others above the button. null removes all. */
   #showProblems(error: unknown): void {
     const named = error instanceof Problem ? error.errors : [];
-    for (const field of this.#fields) {
-      field.showError(named.filter((e) => this.#field(e.name ?? "") === field).map((e) => sentence(e.message)).join(" "));
-    }
-    const others = named.filter((e) => !this.#field(e.name ?? ""))
-      .map((e) => (e.name ? `${e.name}: ${e.message}` : sentence(e.message)));
+    const errorsOf = (field?: Field) => named.filter((e) => this.#field(e.name ?? "") === field);
+    for (const field of this.#fields) field.showError(errorsOf(field).map((e) => sentence(e.message)).join(" "));
+    const others = errorsOf(undefined).map((e) => (e.name ? `${e.name}: ${e.message}` : sentence(e.message)));
     if (error && named.length === 0) {
       const hasEnded = error instanceof Problem && error.status === 401;
       others.push(hasEnded ? "Your login has ended, so no job was started. Log in again." : sentence(error));
     }
     fill(this.#problems, ...others.map((text) => make("p", {}, text)));
-    this.#fields.find((field) => named.some((e) => this.#field(e.name ?? "") === field))?.focus();
+    this.#fields.find((field) => errorsOf(field).length > 0)?.focus();
   }
 }
 

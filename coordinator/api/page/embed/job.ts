@@ -33,8 +33,10 @@ export class JobElement extends LiveElement {
     const abort = button("Abort", () => call(`${jobPath(job.id)}/abort`, { method: "POST" })
       .catch((error) => fill(problem, sentence(error))));
     const link = make("a", { href: `${server}/jobs/${job.id}`, target: "_blank" }, "Log and details");
-    fill(this, make("p", { className: "consort-title" }, make("strong", {}, job.runId || outline?.Title || job.definition),
-      " ", make("small", {}, new Date(job.created).toLocaleString())), state, problem, make("p", {}, abort, " ", link));
+    const title = make("p", { className: "consort-title" },
+      make("strong", {}, job.runId || outline?.Title || job.definition), " ",
+      make("small", {}, new Date(job.created).toLocaleString()));
+    fill(this, title, state, problem, make("p", {}, abort, " ", link));
 
     while (this.#showState(state, job, outline)) {
       job = await this.#next(job, problem, signal);

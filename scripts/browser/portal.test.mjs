@@ -1,0 +1,217 @@
+// examples/portal and embed.js, on pages of other origins than Consort's.
+
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { violations } from "./axe.mjs";
+import { play } from "./browser.mjs";
+import { run, servers, sunspots, tokens } from "./jobs.mjs";
+
+const consort = servers.guarded;
+const alice = { server: consort, user: "alice" };
+const expected = /request to another host: http:\/\/127\.0\.0\.1:|status of 4\d\d|favicon/;
+const portal = { server: process.env.CONSORT_PORTAL, expected };
+
+/** press presses a button that opens Consort's window, and returns that window. */
+async function press(page, name) {
+  const [popup] = await Promise.all([page.waitForEvent("popup"), page.getByRole("button", { name }).click()]);
+  return popup;
+}
+
+async function logInByToken(popup, user) {
+  await popup.getByText("Log in with an access token").click();
+  await popup.getByLabel("Access token").fill(tokens[user]);
+  await popup.getByRole("button", { name: "Log in with the token" }).click();
+}
+
+/** allow agrees to the request of the portal, which then closes the window. */
+async function allow(popup) {
+  const button = popup.getByRole("button", { name: "Allow" });
+  await button.waitFor();
+  await Promise.all([
+    popup.waitForEvent("close"), button.click().catch((error) => assert.ok(popup.isClosed(), error)),
+  ]);
+}
+
+/** show replaces the content of the portal's page. */
+const show = (page, html) => page.evaluate((html) => void (document.querySelector("main").innerHTML = html), html);
+
+/** errorOf returns the error that describes a control. */
+const errorOf = (control) => control.evaluate((element) =>
+  document.getElementById(element.getAttribute("aria-describedby").split(" ")[1]).textContent);
+
+play("a user runs a job through the example portal", async (open) => {
+  const page = await open({ ...portal, bypassCSP: true }); // axe needs to run its own script in Consort's window
+  const urls = [];
+  page.context().on("request", (request) => urls.push(request.url()));
+  await page.getByLabel("File to upload").setInputFiles(sunspots);
+  assert.equal(await page.getByLabel("max_period").inputValue(), "50");
+  await page.getByText("Advanced").click();
+  const oversampling = page.getByLabel("oversampling");
+  await oversampling.fill("200");
+  await page.getByText("Advanced").click();
+
+  const popup = await press(page, "Log in and run periodogram");
+  await logInByToken(popup, "alice");
+  await popup.getByText("Lomb–Scargle periodogram").waitFor();
+  assert.deepEqual(await violations(popup), []);
+  await allow(popup);
+
+  // The form still has all that was entered. The server's error is at its field, which is shown and has the focus.
+  await page.locator("[aria-invalid=true]:focus").waitFor();
+  assert.match(await errorOf(oversampling), /100/);
+  assert.deepEqual(await violations(page), []);
+  await oversampling.fill("4");
+  await page.getByRole("button", { name: "Run periodogram", exact: true }).click();
+
+  const job = page.locator("consort-form consort-job");
+  await job.getByRole("status").getByText("Completed").waitFor();
+  await job.getByRole("row", { name: /^period 11\./ }).waitFor();
+  await job.getByRole("img", { name: "Power over period" }).evaluate((picture) => picture.decode());
+  const [download] = await Promise.all([
+    page.waitForEvent("download"), job.getByRole("button", { name: "Download periodogram.vot" }).click(),
+  ]);
+  assert.match(await readFile(await download.path(), "utf8"), /<VOTABLE/);
+  assert.deepEqual(await violations(page), []);
+  assert.match(await oversampling.evaluate((input) => getComputedStyle(input).fontFamily), /Georgia/);
+
+  const token = await page.evaluate(() => JSON.parse(Object.values(sessionStorage)[0]).token);
+  assert.deepEqual(urls.filter((url) => url.includes(token)), [], "the token is in a URL");
+
+  // The login outlasts the page, and the portal's own script finds the job.
+  await page.reload();
+  await page.locator("#earlier").getByRole("button", { name: "completed" }).first().click();
+  await page.locator("#chosen").getByRole("button", { name: "Download summary.txt" }).waitFor();
+  await page.getByRole("button", { name: "Log out" }).click();
+  await page.getByRole("button", { name: "Log in and run" }).waitFor();
+  const answer = await fetch(`${consort}/api/v1/jobs`, { headers: { Authorization: `Bearer ${token}` } });
+  assert.equal(answer.status, 401, "the token is valid after the logout");
+});
+
+play("a job by its id, a failure, an abort, and texts that look like HTML", async (open) => {
+  const markup = "<img src=x onerror=alert(1)>";
+  const { id } = await run("probe", { RUNID: markup, text: markup }, alice);
+  const page = await open(portal);
+  await show(page, `<consort-job id="${id}"></consort-job>`);
+  const popup = await press(page, "Log in");
+  await logInByToken(popup, "alice");
+  await allow(popup);
+  await page.locator("strong").getByText(markup).waitFor();
+  await page.locator("pre").getByText(markup).waitFor();
+  assert.equal(await page.locator("main img").count(), 0);
+
+  await show(page, `<consort-form code="probe" values='{"fail": true, "lacking": 1}'></consort-form>`);
+  const start = () => page.getByRole("button", { name: "Run probe", exact: true }).click();
+  await start();
+  await page.getByRole("alert").getByText("lacking").waitFor();
+  await page.locator("consort-form").evaluate((form) => form.setAttribute("values", '{"text": "next"}'));
+  await page.waitForFunction(() => document.querySelector("[data-name=text] textarea")?.value === "next");
+  await page.getByRole("checkbox", { name: "fail" }).check();
+  await start();
+  await page.locator("consort-job[data-phase=ERROR] .consort-log:not(:empty)").waitFor();
+
+  await page.getByLabel("seconds").fill("900");
+  await start();
+  await page.locator("consort-job[data-phase=EXECUTING]").getByRole("button", { name: "Abort" }).click();
+  await page.getByRole("status").getByText("Aborted").waitFor();
+
+  // The token is only for probe, so the form of another code asks again.
+  await show(page, '<consort-form code="fold"></consort-form>');
+  await page.getByRole("button", { name: "Log in and run fold" }).waitFor();
+});
+
+/** A code with each kind of field. */
+const kinds = `format = 2
+name = "kinds"
+version = "1"
+title = "<b>Kinds</b>"
+run.command = ["/bin/true"]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+input = [{ name = "frames", multiplicity = "*", file = "frames/" }]
+parameter = [
+  { name = "bands", multiplicity = "*", default = ["g"], options = [{ value = "g" }, { value = "r" }] },
+  { name = "mode", options = [{ value = "a", title = "fast" }, { value = "b", title = "exact" }] },
+  { name = "radii", type = "double", multiplicity = "*" },
+  { name = "source", type = "long" },
+  { name = "key", secret = true },
+  { name = "usual", type = "int", default = 3 },
+]`;
+
+play("each kind of field reaches the job", async (open) => {
+  const body = new FormData();
+  body.append("definition.toml", new File([kinds], "definition.toml"));
+  const headers = { Authorization: `Bearer ${tokens.operator}` };
+  const published = await fetch(`${consort}/api/v1/definitions`, { method: "POST", headers, body });
+  assert.ok(published.ok, await published.text());
+
+  const page = await open(portal);
+  await show(page, `<consort-form code="kinds" values='{"source": 5853498713190525696}'></consort-form>`);
+  await page.getByText("<b>Kinds</b>").waitFor();
+  await page.getByRole("checkbox", { name: "r", exact: true }).check();
+  await page.getByLabel("mode").selectOption("exact");
+  await page.getByLabel("radii").fill("1.5\n\n2\n");
+  await page.getByLabel("key").fill("hidden");
+  await page.getByLabel("File to upload").setInputFiles( // large enough for the check before the upload
+    ["a.dat", "b ü.dat"].map((name) => ({ name, mimeType: "text/plain", buffer: Buffer.alloc(600_000, name) })));
+  assert.deepEqual(await violations(page), []);
+  const popup = await press(page, "Log in and run");
+  await logInByToken(popup, "bob");
+  await allow(popup);
+
+  const id = await page.locator("consort-job").getAttribute("id");
+  const job = await (await fetch(`${consort}/api/v1/jobs/${id}`, { headers })).json();
+  await fetch(`${consort}/api/v1/jobs/${id}`, { method: "DELETE", headers });
+  const chosen = job.parameters.filter((p) => !p.default).map((p) => [p.name, p.secret || p.values.join()]);
+  assert.deepEqual(Object.fromEntries(chosen),
+    { bands: "g,r", mode: "b", radii: "1.5,2", source: "5853498713190525696", key: true });
+  assert.deepEqual(job.inputs.map((input) => [input.fileName, input.size]), [["a.dat", 600_000], ["b ü.dat", 600_000]]);
+});
+
+play("the login of a portal works with OpenID Connect", async (open) => {
+  const page = await open(portal);
+  const popup = await press(page, "Log in and run");
+  await popup.getByRole("link", { name: "Log in with the observatory" }).click();
+  await popup.getByLabel("Name").fill("ada");
+  await popup.getByLabel("Password").fill("secret");
+  await popup.getByRole("button", { name: "Sign in" }).click();
+  await allow(popup);
+  await page.getByText("Logged in as ada").waitFor();
+  await page.locator("[data-name=series] .consort-error:not(:empty)").waitFor();
+});
+
+play("an origin that is not listed gets nothing", async (open) => {
+  const page = await open({ ...alice, expected: new RegExp(`${expected.source}|CORS policy|ERR_FAILED|postMessage`) });
+  const count = async () => (await (await page.request.get(`${consort}/api/v1/jobs?limit=500`)).json()).jobs.length;
+  const before = await count();
+  await page.goto(process.env.CONSORT_UNLISTED);
+  await page.getByRole("alert").getByText("has not listed").waitFor();
+
+  /** reads returns what the page can read of the user's jobs, after it has tried to create one with her cookie. */
+  const reads = (options) => page.evaluate(async ([consort, options]) => {
+    await fetch(`${consort}/rest/probe`, { method: "POST", mode: "no-cors", credentials: "include" }).catch(() => {});
+    return fetch(`${consort}/api/v1/jobs`, options).then((answer) => answer.status, () => "nothing");
+  }, [consort, options]);
+  const withToken = { headers: { Authorization: `Bearer ${tokens.alice}` } };
+  assert.equal(await reads({ credentials: "include" }), "nothing");
+  assert.equal(await reads(withToken), "nothing");
+
+  const ask = async (origin) => (await Promise.all([page.waitForEvent("popup"), page.evaluate((url) => {
+    window.received = [];
+    window.onmessage = (event) => window.received.push(event.data);
+    window.open(url);
+  }, `${consort}/login/portal?codes=probe&origin=${origin}`)]))[0];
+  await (await ask(process.env.CONSORT_UNLISTED)).getByText("has not listed").waitFor();
+
+  // The page names a listed origin instead of its own. Messages arrive in order, so the token would be the first.
+  const popup = await ask(portal.server);
+  await popup.getByRole("button", { name: "Allow" }).click();
+  await popup.locator("[data-portal]:not([data-grant])").getByText("The portal is allowed").waitFor();
+  await popup.evaluate(() => opener.postMessage("last", "*"));
+  await page.waitForFunction(() => window.received.includes("last"));
+  assert.deepEqual(await page.evaluate(() => window.received), ["last"]);
+
+  // A listed origin can use a token, but not the cookie.
+  await page.goto(portal.server);
+  assert.equal(await reads({ credentials: "include" }), "nothing");
+  assert.equal(await reads(withToken), 200);
+  assert.equal(await count(), before, "a page of another origin has created a job with the cookie");
+});
