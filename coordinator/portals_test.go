@@ -90,6 +90,9 @@ func TestOtherOrigins(t *testing.T) {
 		if a.Status != c.status || c.readable && allowed != c.origin || !c.readable && allowed != "" {
 			t.Errorf("%+v: got status %d, readable for %q: %.200s", c, a.Status, allowed, a.Text())
 		}
+		if c.readable && strings.Contains(strings.Join(a.Header.Values("WWW-Authenticate"), ""), "Basic") {
+			t.Errorf("%+v: the answer makes the browser ask for a password, want only the challenge Bearer", c)
+		}
 		vary := a.Header.Get("Vary")
 		if c.readable && !strings.Contains(vary, "Origin") || a.Header.Get("Access-Control-Allow-Credentials") != "" {
 			t.Errorf("%+v: got %v, want Vary: Origin, and no credentials allowed", c, a.Header)
@@ -155,6 +158,8 @@ func wantLimited(w *coordtest.World, credentials http.Header, user string) {
 		{"GET", "/api/v1/jobs/" + others, "", 404, ""},
 		{"GET", "/api/v1/definitions/probe", "", 404, ""},
 		{"POST", "/rest/probe", "text=x", 404, ""},
+		{"POST", "/api/v1/jobs", `{"definition":"probe"}`, 404, ""},
+		{"POST", "/api/v1/jobs/" + own + "/repeat", `{"definition":"probe"}`, 404, ""},
 		{"POST", "/api/v1/sweeps", `{"name":"s","definition":"probe","each":[{"name":"text","text":"a"}]}`, 404, ""},
 		{"POST", "/api/v1/sweeps", `{"name":"s","definition":"trial","each":[{"name":"text","text":"a"}]}`, 201, ""},
 		{"GET", "/api/v1/sweeps", "", 200, `"name":"s"`},
@@ -167,14 +172,15 @@ func wantLimited(w *coordtest.World, credentials http.Header, user string) {
 		{"DELETE", "/rest/trial/" + own, "", 303, ""},
 	} {
 		a := sendWith(w, credentials, c.method, c.path, c.body)
-		if a.Status != c.status || !strings.Contains(a.Text(), c.has) || c.status == 200 && strings.Contains(a.Text(), others) {
+		showsOthers := c.status == http.StatusOK && strings.Contains(a.Text(), others)
+		if a.Status != c.status || !strings.Contains(a.Text(), c.has) || showsOthers {
 			w.T.Errorf("%s %s as %s: got %d %.300s; want %d with %q, and no job of bob", c.method, c.path, user, a.Status,
 				a.Text(), c.status, c.has)
 		}
 	}
 }
 
-// TestPrivacyOfOtherCodes: for a token that is limited to a code, the user's other jobs are like those of somebody else.
+// TestPrivacyOfOtherCodes: a token that is limited to a code reads and changes nothing of the user's other jobs.
 func TestPrivacyOfOtherCodes(t *testing.T) {
 	w := startPrivacy(t)
 	alice := w.owners[0]

@@ -47,7 +47,7 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 		return page.SendError(c, f.Status, f.Message)
 	}
 	switch {
-	case f.Challenge && strings.HasPrefix(path, sitesPrefix):
+	case f.Challenge && (strings.HasPrefix(path, sitesPrefix) || s.isFromPortal(c)): // no window for a password
 		c.Set(fiber.HeaderWWWAuthenticate, `Bearer realm="consort"`)
 	case f.Challenge:
 		response.Challenge(c)

@@ -136,7 +136,8 @@ func decision(err error) string {
 // TestScopes checks what an operator can do with a token of each scope, and after it was revoked.
 func TestScopes(t *testing.T) {
 	reading := []auth.Action{auth.ReadJob, auth.ReadSources, auth.ReadPlace, auth.ReadUse, auth.ReadDrafts,
-		auth.ListJobs, auth.ListAllJobs, auth.ReadDefinition, auth.ReadSites, auth.ReadAccounts, auth.ReadAudit}
+		auth.ListJobs, auth.ListAllJobs, auth.ReadDefinition, auth.ReadSites, auth.ReadAccounts, auth.ReadAudit,
+		auth.ReadOwnAccount}
 	jobs := append(slices.Clone(reading), auth.CreateJob, auth.ChangeJob, auth.ShareJob, auth.RetractAny)
 	for scope, allowed := range map[string][]auth.Action{
 		state.ScopeRead: reading, state.ScopeJobs: jobs,

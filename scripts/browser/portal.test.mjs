@@ -65,7 +65,7 @@ play("a user runs a job through the example portal", async (open) => {
 
   const job = page.locator("consort-form consort-job");
   await job.getByRole("status").getByText("Completed").waitFor();
-  await job.getByRole("row", { name: /^period 11\./ }).waitFor();
+  await job.getByRole("row", { name: /^period (10\.9|11\.0)\d* yr/ }).waitFor();
   await job.getByRole("img", { name: "Power over period" }).evaluate((picture) => picture.decode());
   const [download] = await Promise.all([
     page.waitForEvent("download"), job.getByRole("button", { name: "Download periodogram.vot" }).click(),

@@ -1,6 +1,6 @@
 // <consort-form code="NAME" values='{"name": "value"}'>: the form of a code, followed by the jobs that it has started.
 
-import { size } from "../script/upload";
+import { size } from "../script/size";
 import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
 import { type Field, inputField, parameterField } from "./fields";

@@ -23,7 +23,7 @@ export class JobElement extends LiveElement {
 
   protected async load(signal: AbortSignal): Promise<void> {
     if (!this.id) throw new Error("<consort-job> needs the id of a job in its attribute id");
-    let job: Job = await (await call(jobPath(this.id), { signal })).json();
+    let job = await readJob(jobPath(this.id), signal);
     // Somebody can own a job of a code that they may no longer read.
     const outline = await readOutline(`${job.definition}@${job.definitionVersion}`, signal).catch(() => null);
     signal.throwIfAborted();
@@ -72,14 +72,21 @@ export class JobElement extends LiveElement {
   }
 }
 
+/** readJob keeps long whole numbers as text, such as the id of a star, because JavaScript would round them. */
+async function readJob(path: string, signal: AbortSignal): Promise<Job> {
+  return JSON.parse(await (await call(path, { signal })).text(), (_, value, context?: { source?: string }) =>
+    Number.isInteger(value) && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source ?? "")
+      ? context?.source : value);
+}
+
 async function readChange(job: Job, signal: AbortSignal): Promise<Job> {
   if (waiting >= maxWaiting) {
     await pause();
-    return (await call(jobPath(job.id), { signal })).json();
+    return readJob(jobPath(job.id), signal);
   }
   waiting++;
   try {
-    return await (await call(`${jobPath(job.id)}?wait=20&version=${job.version}`, { signal })).json();
+    return await readJob(`${jobPath(job.id)}?wait=20&version=${job.version}`, signal);
   } finally {
     waiting--;
   }

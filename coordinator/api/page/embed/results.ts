@@ -1,6 +1,6 @@
 // What a job shows when it has ended.
 
-import { size } from "../script/upload";
+import { size } from "../script/size";
 import { button, fill, make, sentence } from "./dom";
 import type { Outline } from "./outline";
 import { call } from "./session";

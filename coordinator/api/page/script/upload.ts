@@ -1,5 +1,6 @@
 // Uploads with progress. Without this script, the browser sends the form itself.
 
+import { size } from "./size";
 import { duration } from "./times";
 
 /**
@@ -110,11 +111,4 @@ function showProgress(form: HTMLFormElement) {
       box.textContent = message;
     },
   };
-}
-
-export function size(bytes: number): string {
-  for (const [unit, name] of [[1e9, "GB"], [1e6, "MB"], [1e3, "kB"]] as const) {
-    if (bytes >= unit) return `${(bytes / unit).toPrecision(3)} ${name}`;
-  }
-  return `${bytes} B`;
 }
