@@ -127,6 +127,7 @@ these codes, and sees only its own jobs.`,
 	cmd.Flags().StringSliceVar(&token.Codes, "code", nil, "`code` that the application's users may run; repeatable")
 	cmd.MarkFlagsMutuallyExclusive("user", "application")
 	cmd.MarkFlagsRequiredTogether("application", "code")
+	cmd.Aliases = []string{"create"}
 	cmd.Flags().StringVar(&token.Name, "name", "", "what the token is for")
 	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what it can be used for: all, jobs or read")
 	cmd.Flags().Var(flagvalue.Whole(&days, defaultTokenDays), "days", "`number` of days until it expires; 0: never")
