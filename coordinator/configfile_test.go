@@ -113,3 +113,21 @@ func TestOriginsAsBrowsersSendThem(t *testing.T) {
 		}
 	}
 }
+
+func TestKindsOfLogos(t *testing.T) {
+	for text, want := range map[string]string{
+		"\x89PNG\r\n\x1a\n": "image/png", "\xff\xd8\xff": "image/jpeg", "": "", "%PDF-1.7": "",
+		"\ufeff<!-- logo -->\r\n<svg/>":      "image/svg+xml",
+		"<!doctype html><html><svg/></html>": "",
+		"<?xml version='1.0' encoding='iso-8859-1'?><!-- \xe9 -->" +
+			"<!DOCTYPE svg [<!ENTITY ns 'x'>]><svg xmlns='&ns;'/>": "image/svg+xml",
+	} {
+		path := filepath.Join(t.TempDir(), "logo.PNG")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, got, err := readLogo(path); got != want || (err == nil) != (want != "") {
+			t.Errorf("logo %q: got type %q, %v; want %q", text, got, err, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"bytes"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -62,10 +63,23 @@ func readLogo(path string) ([]byte, string, error) {
 		return nil, "", fmt.Errorf("%s is larger than 1 MiB; use a smaller picture", path)
 	case strings.HasPrefix(contentType, "image/"):
 		return data, contentType, nil
-	case bytes.Contains(data, []byte("<svg")):
+	case isSVG(data):
 		return data, "image/svg+xml", nil
 	}
 	return nil, "", fmt.Errorf("%s is no picture that browsers show; use PNG, JPEG, WebP, GIF, or SVG in UTF-8", path)
+}
+
+// isSVG reports whether the first element of a file is svg.
+func isSVG(data []byte) bool {
+	d := xml.NewDecoder(bytes.NewReader(data))
+	d.Strict = false // drawing programs declare entities
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	for {
+		token, err := d.RawToken()
+		if start, ok := token.(xml.StartElement); ok || err != nil {
+			return start.Name.Local == "svg"
+		}
+	}
 }
 
 // checkOrigins checks the origins, and writes them as browsers do.

@@ -70,6 +70,8 @@ func TestOtherOrigins(t *testing.T) {
 		{portalOrigin, "POST", "/rest/trial", bearer, 303, true},
 		{portalOrigin, "GET", "/api/v1/jobs", bearer, 200, true},
 		{portalOrigin, "GET", "/api/v1/jobs", basic("alice", coordtest.Alice).Get("Authorization"), 200, true},
+		{portalOrigin, "GET", "/sync/trial?number=99", bearer, 400, true}, // only the value is refused
+		{portalOrigin, "GET", "/sync/trial?number=99", "", 403, true},
 		{portalOrigin, "GET", "/api/v1/nothing", bearer, 404, true},
 		{portalOrigin, "GET", "/api/v1/jobs", "", 401, true}, // the cookie does not count
 		{portalOrigin, "POST", "/rest/trial", "", 401, true},
@@ -102,6 +104,18 @@ func TestOtherOrigins(t *testing.T) {
 	a := sendWith(w, http.Header{"Origin": {portalOrigin}}, "OPTIONS", "/api/v1/jobs", "")
 	w.WantWords(a.Header.Get("Access-Control-Allow-Headers"), "Authorization", "Content-Type", "X-Requested-With",
 		"X-CSRFToken", "Idempotency-Key", "Last-Event-ID", "Range")
+}
+
+// TestPortalOfDev: without a token, the page of a portal can run jobs at consort dev, but is not its operator.
+func TestPortalOfDev(t *testing.T) {
+	w := coordtest.NewWorld(t, func(c *coordinator.Config) {
+		c.Origins, c.Auth.AnonymousOperator, c.LocalOnly = []string{portalOrigin}, true, true
+	})
+	from := http.Header{"Origin": {portalOrigin}, "Sec-Fetch-Site": {"cross-site"}}
+	w.WantWords(sendWith(w, from, "GET", "/embed/codes/trial", "").Text(), `"CanRun":true`)
+	w.Want(http.StatusCreated, sendWith(w, from, "POST", "/api/v1/jobs", `{"definition":"trial"}`))
+	w.Want(http.StatusUnauthorized, sendWith(w, from, "GET", "/api/v1/users", ""))
+	w.Want(http.StatusOK, w.Get("/api/v1/users"))
 }
 
 func TestPortalLogin(t *testing.T) {
@@ -199,6 +213,18 @@ func TestPrivacyOfOtherCodes(t *testing.T) {
 	}
 	if after := w.snapshot(); after != before {
 		t.Errorf("the portal has changed something; before:\n%s\nafter:\n%s", before, after)
+	}
+
+	// The leader creates the jobs of a sweep with all rights of their owner, so each row must be checked before.
+	result := "consort:" + alice.jobs[0] + "/answer"
+	for _, values := range []string{
+		`"values":{"data":["` + result + `"]},"each":[{"name":"text","text":"a"}]`,
+		`"rows":{"columns":["text","data"],"rows":[{"cells":["a",""]},{"cells":["b","` + result + `"]}]}`,
+	} {
+		for token, want := range map[string]int{alice.token: http.StatusOK, grant.Token: http.StatusBadRequest} {
+			w.Want(want, sendWith(w.World, basic("alice", token), "POST", "/api/v1/sweeps",
+				`{"name":"x","definition":"trial","dryRun":true,`+values+`}`))
+		}
 	}
 	a := w.sendJSON(grant.Token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
 		Name: alice.text("sweep"), Definition: "trial", Each: []userapi.Each{{Name: "text", Text: "a"}},

@@ -34,6 +34,15 @@ func TestDevNeedsToken(t *testing.T) {
 	}
 }
 
+func TestDevReadsOrigins(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	flags := &serverFlags{config: "../../examples/portal/coordinator.toml", http: "127.0.0.1:0"}
+	cfg, _, err := devConfig(flags, slog.New(slog.DiscardHandler))
+	if err != nil || len(cfg.Origins) == 0 || cfg.Origins[0] != "http://localhost:8000" {
+		t.Errorf("the file of the example portal gives the origins %q, %v; want http://localhost:8000", cfg.Origins, err)
+	}
+}
+
 // TestReadyLine checks that clients on this machine can use the printed addresses and commands.
 func TestReadyLine(t *testing.T) {
 	got := readyLine("https", coordinator.Addresses{

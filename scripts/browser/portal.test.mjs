@@ -28,7 +28,7 @@ async function allow(popup) {
   const button = popup.getByRole("button", { name: "Allow" });
   await button.waitFor();
   await Promise.all([
-    popup.waitForEvent("close"), button.click().catch((error) => assert.ok(popup.isClosed(), error)),
+    popup.waitForEvent("close"), button.click().catch((error) => assert.match(error.message, /closed/)),
   ]);
 }
 
