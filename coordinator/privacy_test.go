@@ -236,7 +236,7 @@ func (w *privacy) collect(o *owner) {
 		"node": {"none"}, "key": {"wrong"},
 		"result": {"answer", "files", "side"}, "stream": {"stdout", "stderr"}, "sha256": hashes[:3], "*": {o.text("member")},
 		"name": {o.privateCode(), o.name, "text", "password", "data", "paris"}, "platform": {"linux-amd64"}, "hash": {"0"},
-		"site": {"paris"}, "sweep": {"none"},
+		"site": {"paris"}, "sweep": {"none"}, "file": {"none"},
 		"kind": {"job", "entity", "data", "agent", "jdl"}, "table": {"activity", "entity", "used", "agent"},
 	}
 	w.findTokens(o)

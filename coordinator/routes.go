@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/api/web/sweeppage"
+	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/openid"
@@ -51,6 +52,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
 			Guard: guard, Hub: s.hub, Feeds: feeds,
 		}),
+		wheel.Handlers{},
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
 		apisites.New(apisites.Config{
 			Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions, Program: program,

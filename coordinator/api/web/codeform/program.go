@@ -6,7 +6,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"consort/coordinator/api/request"
@@ -38,7 +37,9 @@ type callField struct {
 func (f *codeForm) programs(a *answers) []program {
 	c := f.call(a)
 	if a.tally != nil {
-		return []program{{"Command line", c.sweepLine(f.code, f.newSubmit(a))}}
+		s := f.newSubmit(a)
+		c.fields = slices.DeleteFunc(c.fields, func(f callField) bool { return f.flag == "" && s.Values[f.name] == nil })
+		return []program{{"Python", c.pythonSweep(f.code, s)}, {"Command line", c.sweepLine(f.code, s)}}
 	}
 	return []program{{"curl", c.curl()}, {"Python", c.python()}, {"Command line", c.commandLine()}}
 }
@@ -134,45 +135,13 @@ func curlFile(name string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `"`
 }
 
-func (c *call) python() string {
-	var b strings.Builder
-	address := pythonQuote(c.server + request.EscapePath("rest", c.code))
-	usesEnvironment := c.needsToken || slices.ContainsFunc(c.fields, func(f callField) bool { return f.secret })
-	if usesEnvironment {
-		b.WriteString("import os\n")
-	}
-	fmt.Fprintf(&b, "import requests\n\njob = requests.post(\n    %s,\n", address)
-	if c.needsToken {
-		b.WriteString("    headers={\"Authorization\": \"Bearer \" + os.environ[\"CONSORT_TOKEN\"]},\n")
-	}
-	b.WriteString("    data=[\n")
-	var files []string
-	for _, f := range c.fields {
-		switch {
-		case f.isFile:
-			files = append(files, fmt.Sprintf("        (%s, open(%s, \"rb\")),\n", pythonQuote(f.name), pythonQuote(f.value)))
-		case f.secret:
-			fmt.Fprintf(&b, "        (%s, os.environ[%s]),\n", pythonQuote(f.name), pythonQuote(variable(f.name)))
-		default:
-			fmt.Fprintf(&b, "        (%s, %s),\n", pythonQuote(f.name), pythonQuote(f.value))
-		}
-	}
-	b.WriteString("        (\"PHASE\", \"RUN\"),\n    ],\n")
-	if files != nil {
-		b.WriteString("    files=[\n" + strings.Join(files, "") + "    ],\n")
-	}
-	b.WriteString(")\njob.raise_for_status()\nprint(job.url)")
-	return b.String()
-}
-
-// pythonQuote returns a string literal. The escapes of Go mean the same in Python.
-func pythonQuote(text string) string { return strconv.Quote(text) }
-
 func (c *call) commandLine() string { return c.submitLine("job", nil) }
+
+// longestList is the length in bytes of the longest list of values that a program shows.
+const longestList = 300
 
 // sweepLine returns the command line for a sweep. It names a table rows.csv.
 func (c *call) sweepLine(code *definition.Definition, s *submit) string {
-	const longest = 300 // bytes of a list of values
 	flags := []string{"--name " + shellword.Quote(s.Name)}
 	if s.Rows != nil {
 		flags = append(flags, "--rows rows.csv")
@@ -185,12 +154,11 @@ func (c *call) sweepLine(code *definition.Definition, s *submit) string {
 		switch {
 		case code.Input(each.Name) != nil && strings.HasPrefix(text, "@"):
 			text = "@" + namePattern(each.Values)
-		case len(text) > longest || slices.ContainsFunc(each.Values, func(v string) bool { return strings.Contains(v, ",") }):
+		case len(text) > longestList || slices.ContainsFunc(each.Values, func(v string) bool { return strings.Contains(v, ",") }):
 			text = "VALUES"
 		}
 		flags = append(flags, "--each "+shellword.Quote(each.Name+"="+text))
 	}
-	c.fields = slices.DeleteFunc(c.fields, func(f callField) bool { return f.flag == "" && s.Values[f.name] == nil })
 	return c.submitLine("sweep", flags)
 }
 

@@ -6,8 +6,9 @@
 //	results.go   the lists of results from which the user chooses
 //	sweep.go     many jobs from one form: vary.go and table.go read what varies, earliersweep.go fills it in
 //	page.go      what the page shows
-//	program.go   the same request for curl, Python and the command line
 //	outline.go   a code without a job: for visitors who are not logged in, and for the forms of embed.js
+//	program.go   the same request for curl and the command line
+//	python.go    the same request for Python
 //	kept.go      what a form keeps of uploads and secrets when it is shown again
 package codeform
 

@@ -1,0 +1,33 @@
+"""Run astronomy codes on the clusters of a Consort server.
+
+    import consort
+    c = consort.connect("https://consort.example.org")
+    job = c["periodogram"](series="sunspots.csv", max_period=50)
+    job["periodogram"].table()
+
+The manual is docs/python.md in Consort's repository. Only the names of this module are public.
+"""
+
+from ._client import Client, connect
+from ._code import Code
+from ._errors import ConsortError, ConsortWarning, Damaged, Failed, LoginError, Refused, Unreachable
+from ._job import Job
+from ._result import Result
+from ._sweep import Sweep, SweepResult
+
+__all__ = [
+    "Client",
+    "Code",
+    "ConsortError",
+    "ConsortWarning",
+    "Damaged",
+    "Failed",
+    "Job",
+    "LoginError",
+    "Refused",
+    "Result",
+    "Sweep",
+    "SweepResult",
+    "Unreachable",
+    "connect",
+]

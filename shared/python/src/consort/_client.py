@@ -1,0 +1,84 @@
+"""The entry to a server."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import TypeVar
+
+from ._code import Code
+from ._errors import Refused, suggestion, warn
+from ._http import Connection, Json, path
+from ._job import Job
+from ._login import find_server, log_in
+from ._sweep import Sweep
+from ._task import Task
+from ._watcher import Watcher
+
+_FIRST_RETRY_SECONDS = 2  # a server that has never answered probably has another address
+
+T = TypeVar("T", bound=Task)
+
+
+def connect(
+    server: str | None = None, *, token: str | None = None, login: bool = True, retry_for: float = 60
+) -> Client:
+    """Return a client for a server. Without a login, print an address, and wait until you confirm it in a browser.
+
+    server: its URL. Default: CONSORT_SERVER, or the server of `consort login`, or that of `consort dev`.
+    token: default: CONSORT_TOKEN, the content of CONSORT_TOKEN_FILE, or the saved login of the command line.
+    login: with False, no login is started. Without a token, you are anonymous then.
+    retry_for: seconds for which a request is repeated while no node answers.
+    """
+    connection = Connection(find_server(server), min(retry_for, _FIRST_RETRY_SECONDS))
+    log_in(connection, token, login)
+    connection.retry_for = retry_for
+    return Client(connection)
+
+
+class Client:
+    """A server, as connect() returns it. `client["NAME"]` and `client["NAME@VERSION"]` are its codes."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection, self._watcher = connection, Watcher(connection)
+        self._definitions: dict[str, Json] = {}  # by name and version; a version never changes
+        self.server = connection.server
+
+    def __getitem__(self, name: str) -> Code:
+        try:
+            published = self._connection.get(path("definitions", name))
+        except Refused as error:
+            if error.status != 404 or "@" in name:
+                raise
+            raise KeyError(f"{self.server} has no code {name!r}; {suggestion(name, self)}") from None
+        warn(published[key] for key in ("notice", "closed") if published.get(key))
+        definition = {**published["content"], "version": published["version"]}
+        self._definitions[f"{published['name']}@{published['version']}"] = definition
+        return Code(self, name, definition)
+
+    def __iter__(self) -> Iterator[str]:
+        return (code["name"] for code in self._connection.get(path("definitions"))["definitions"])
+
+    def job(self, job: str) -> Job:
+        """Return a job by its id, or by the address of its page."""
+        address = re.search(r"/(?:jobs|rest/[^/]+)/(j[0-9a-z]+)(?:[/?#]|$)", job.strip())
+        return self._watched(Job(self, self._connection.get(path("jobs", address[1] if address else job.strip()))))
+
+    def sweep(self, name: str) -> Sweep:
+        """Return a sweep by its name, or by OWNER:NAME if it is shared with you."""
+        return self._watched(Sweep(self, self._connection.get(path("sweeps", name))))
+
+    def __repr__(self) -> str:
+        return f"<Consort at {self.server}>"
+
+    def _ipython_key_completions_(self) -> list[str]:
+        return list(self)
+
+    def _watched(self, task: T) -> T:
+        self._watcher.add(task)
+        return task
+
+    def _outputs(self, version: str) -> list[Json]:
+        if version not in self._definitions:
+            self._definitions[version] = self._connection.get(path("definitions", version))["content"]
+        return list(self._definitions[version]["outputs"] or [])

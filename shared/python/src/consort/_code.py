@@ -1,0 +1,127 @@
+"""A code of the server, which can be called like a function."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from . import _describe, _request
+from ._errors import printable, warn
+from ._http import Json
+from ._job import Job
+from ._submit import SweepFiles, submit_job, submit_sweep
+from ._sweep import Sweep
+
+if TYPE_CHECKING:
+    from ._client import Client
+
+
+class Code:
+    """Call it to start a job, or call its sweep() for many jobs. help(code) describes its parameters."""
+
+    def __init__(self, client: Client, reference: str, definition: Json) -> None:
+        self._client, self._reference, self._fields = client, reference, _request.Fields(definition)
+        self.definition = definition
+        self.name: str = definition["name"]
+        self.version: str = definition["version"]
+
+        # Notebooks and help() read these, so each code has its own.
+        self.__doc__ = _describe.help_text(definition, self._fields)
+        self.__signature__ = _describe.signature(self._fields, inspect.signature(self.__call__), may_vary=False)
+        sweep: Any = functools.partial(self.sweep)
+        sweep.__signature__ = _describe.signature(self._fields, inspect.signature(self.sweep), may_vary=True)
+        sweep.__doc__ = f"{inspect.getdoc(self.sweep)}\n\n{self.__doc__}"
+        vars(self)["sweep"] = sweep
+
+    def __call__(
+        self,
+        /,
+        *,
+        name: str | None = None,
+        params: Mapping[str, object] | None = None,
+        settings: Mapping[str, object] | None = None,
+        replace: bool = False,
+        reuse: bool = False,
+        **values: object,
+    ) -> Job:
+        """Start a job, and return without waiting for it.
+
+        name: a later call with this name returns the same job. It starts a new one if that job has failed, and is
+            refused if the values differ, unless `replace` is true.
+        params: values by any name, also by the names of these arguments.
+        settings: by their fields of UWS, such as {"EXECUTIONDURATION": 3600, "RUNSITE": "paris"}.
+        reuse: take the results of an earlier job that did the same, if there is one.
+        """
+        self._warn_of_own_arguments(params, name=name, settings=settings, replace=replace, reuse=reuse)
+        if name is not None:  # a sweep of one row: the server keeps its name, and compares its values
+            request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
+            return Sweep(self._client, self._submit(request, [values, params or {}], {}, [{"row": "job"}])).job("job")
+        if replace:
+            raise TypeError("replace=True needs the name= of the job to replace")
+
+        request = {"definition": f"{self.name}@{self.version}", "reuse": reuse, "settings": _request.settings(settings)}
+        info = submit_job(self._client._connection, request, self._fields.values(values, params or {}))
+        return self._client._watched(Job(self._client, info))
+
+    def sweep(
+        self,
+        /,
+        *,
+        name: str,
+        each: Mapping[str, object] | None = None,
+        rows: object = None,
+        params: Mapping[str, object] | None = None,
+        settings: Mapping[str, object] | None = None,
+        replace: bool = False,
+        reuse: bool = False,
+        **values: object,
+    ) -> Sweep:
+        """Start a job for each row, and return without waiting. A later call with the name does only what is missing.
+
+        each: values by name, such as {"seed": range(50), "a": "lin:1:2:11"}. There is a row for each combination.
+        rows: a table with a line for each row. A column "row" has their names.
+        replace: rows whose values differ from those of an earlier call run again.
+
+        The other arguments are those of a single job, and apply to all rows.
+        """
+        self._warn_of_own_arguments(
+            params, name=name, each=each, rows=rows, settings=settings, replace=replace, reuse=reuse
+        )
+        request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
+        return self._client._watched(
+            Sweep(self._client, self._submit(request, [values, params or {}], each or {}, rows))
+        )
+
+    def _submit(
+        self, request: Json, fixed: list[Mapping[str, object]], each: Mapping[str, object], rows: object
+    ) -> Json:
+        files = SweepFiles()
+        values = {name: files.texts(items) for name, items in self._fields.values(*fixed).items()}
+        request = {**request, "definition": self._reference, "values": values, "each": []}
+        for name, given in each.items():
+            varied = self._fields.each(name, given)
+            if not varied:
+                raise ValueError(f"each[{name!r}] has no values")
+            choice = {"text": varied} if isinstance(varied, str) else {"values": files.texts(varied)}
+            request["each"].append({"name": name, **choice})
+        if rows is not None:
+            columns, lines = self._fields.rows(rows)
+            request["rows"] = {"columns": columns, "rows": [{"cells": files.texts(line)} for line in lines]}
+
+        info = submit_sweep(self._client._connection, request, files)
+        if info["definitionVersion"] != self.version:
+            warn([f"{info['name']} has version {info['definitionVersion']} of {self.name}, not {self.version}"])
+        return info
+
+    def _warn_of_own_arguments(self, params: Mapping[str, object] | None, **own: object) -> None:
+        passed = {name.lower() for name in params or {}}
+        warn(
+            f"{name}= is an argument of Consort; to set the parameter of {self.name}, write params={{{name!r}: ...}}"
+            for name, value in own.items()
+            if value is not None and value is not False and name in self._fields and name not in passed
+        )
+
+    def __repr__(self) -> str:
+        return printable(f"<code {self.name} {self.version}: {self.definition['title']}>")

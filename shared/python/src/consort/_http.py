@@ -1,0 +1,174 @@
+"""Sends requests. All of them are safe to repeat, so each is repeated after a temporary error, also at another node."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import re
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar
+from urllib.parse import quote, urlsplit
+
+import requests
+
+from ._errors import ConsortError, LoginError, Refused, Unreachable
+from ._nodes import NODES_HEADER, Nodes
+
+API = "/api/v1"
+_CONNECT_SECONDS = 10
+_STALL_SECONDS = 75  # without any data
+_TEMPORARY = (429, 502, 503, 504)
+
+Json = dict[str, Any]
+T = TypeVar("T")
+
+
+def path(*parts: str) -> str:
+    """Return a path of the JSON API."""
+    return API + "".join("/" + quote(part, safe="") for part in parts)
+
+
+def new_key() -> dict[str, str]:
+    """Return the header that makes a request safe to repeat."""
+    return {"Idempotency-Key": uuid.uuid4().hex}
+
+
+class Temporary(Unreachable):
+    """An error after which another try makes sense, not before so many seconds."""
+
+    def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True) -> None:
+        super().__init__(message)
+        self.seconds, self.is_of_node = seconds, is_of_node
+
+
+class Connection:
+    """The way to one server, or to the nodes of its cluster. Threads can share it."""
+
+    def __init__(self, server: str, retry_for: float) -> None:
+        url = urlsplit(server)
+        if "@" in url.netloc:
+            raise ValueError(f"the URL of server {url.hostname} contains a user name or password; use a token instead")
+        if url.scheme not in ("http", "https") or not url.hostname or url.query or url.fragment:
+            raise ValueError(f"server {server!r} is not a URL such as https://consort.example.org")
+        self.server, self.retry_for, self.token = server, retry_for, ""
+        self._nodes = Nodes(server)
+        self._session = requests.Session()
+        self._session.auth = self._authorize  # a plain header would be replaced by the password in ~/.netrc
+        self._session.headers.update(
+            {"User-Agent": "consort-python", "Accept": "*/*, application/problem+json", NODES_HEADER: "?"}
+        )
+
+    def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        if self.token:
+            request.headers["Authorization"] = "Bearer " + self.token
+        return request
+
+    def get(self, target: str, **query: object) -> Json:
+        return self.send("GET", target, read_json, params=query)
+
+    def post(self, target: str, body: object, **options: Any) -> Json:
+        return self.send("POST", target, read_json, json=body, **options)
+
+    def pages(self, target: str, **query: object) -> Iterator[Json]:
+        page = self.get(target, **query)
+        yield page
+        while page.get("next"):
+            page = self.get(target, **query, cursor=page["next"])
+            yield page
+
+    def delete(self, target: str) -> None:
+        try:
+            self.send("DELETE", target, read_body)
+        except Refused as error:
+            if error.status != 404:  # an earlier try may have deleted it
+                raise
+
+    def send(
+        self,
+        method: str,
+        target: str,
+        read: Callable[[requests.Response], T],
+        retry_for: float | None = None,
+        **options: Any,
+    ) -> T:
+        """Send a request with the options of requests, and return what `read` makes of the answer."""
+        patience = self.retry_for if retry_for is None else retry_for
+        first_error = None
+        for tries in itertools.count(1):
+            node = self._nodes.current
+            try:
+                return self._send_once(method, node, target, read, options)
+            except Temporary as error:
+                if error.is_of_node and self._nodes.leave(node) and tries < len(self._nodes):
+                    continue
+                first_error = first_error or time.monotonic()
+                pause = max(error.seconds, min(3.0, 0.1 * 2.0 ** min(tries, 5)) * random.uniform(0.5, 1))
+                if time.monotonic() + pause > first_error + patience:
+                    raise Unreachable(str(error)) from None
+            time.sleep(pause)
+        raise AssertionError("the loop has no end")
+
+    def _send_once(
+        self, method: str, node: str, target: str, read: Callable[[requests.Response], T], options: Json
+    ) -> T:
+        options = {"timeout": (_STALL_SECONDS if "data" in options else _CONNECT_SECONDS, _STALL_SECONDS), **options}
+        try:
+            with self._session.request(method, node + target, stream=True, allow_redirects=False, **options) as answer:
+                if answer.status_code >= 300:
+                    raise _problem(node, answer)
+                self._nodes.learn(answer.headers)
+                return read(answer)
+        except requests.RequestException as error:
+            cause = _root_cause(error)
+            if "CERTIFICATE_VERIFY_FAILED" in cause and not self._nodes.leave(node):
+                advice = "for a private authority, set REQUESTS_CA_BUNDLE"
+                raise Unreachable(f"cannot trust {node}: {cause}; {advice}") from None
+            raise Temporary(f"cannot reach {node}: {cause}") from None
+
+
+def _root_cause(error: BaseException) -> str:
+    while not isinstance(error, TimeoutError) and (inner := error.__cause__ or error.__context__):
+        error = inner
+        if isinstance(error, OSError) and not isinstance(error, requests.RequestException):
+            break
+    return str(error) or type(error).__name__
+
+
+def read_body(answer: requests.Response) -> bytes:
+    body: bytes = answer.content
+    if answer.raw.length_remaining:  # urllib3 before version 2 does not report it
+        raise Temporary(f"the connection to {urlsplit(answer.url).netloc} broke")
+    return body
+
+
+def read_json(answer: requests.Response) -> Json:
+    if not read_body(answer):
+        return {}
+    try:
+        return dict(answer.json())
+    except (ValueError, TypeError):
+        kind = answer.headers.get("Content-Type")
+        raise ConsortError(f"{answer.url} answered with {kind} instead of JSON: is it a Consort server?") from None
+
+
+def _problem(node: str, answer: requests.Response) -> ConsortError:
+    status = answer.status_code
+    try:
+        problem = dict(answer.json())
+    except (ValueError, TypeError):
+        problem = {}
+    message = problem.get("detail") or f"{node} answered {status} {answer.reason}"
+
+    if status in _TEMPORARY:
+        seconds = re.fullmatch(r"[0-9]+", answer.headers.get("Retry-After", ""))
+        return Temporary(message, int(seconds[0]) if seconds else 0, is_of_node=status != 429)
+    if status < 400:
+        return ConsortError(
+            f"{node} redirects to {answer.headers.get('Location')}; connect to the server's own address"
+        )
+    if status == 401:
+        return LoginError(f"{message}; to log in, call consort.connect() without a token, and without CONSORT_TOKEN")
+    errors = {error["name"]: error["message"] for error in problem.get("errors") or []}
+    return Refused(message, status, problem.get("code", ""), errors)

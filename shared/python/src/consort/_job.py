@@ -1,0 +1,107 @@
+"""A job."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+from ._errors import ConsortError, Failed, printable
+from ._http import Json, read_body
+from ._progress import Status
+from ._result import Result
+from ._task import Task
+
+_LOG_LINES = 15  # in an error
+_LOG_BYTES = 4096
+
+
+class Job(Task):
+    """One run of a code. `job["NAME"]` is a result. A job is a future of concurrent.futures, too."""
+
+    _kind = "jobs"
+
+    def __getitem__(self, name: str) -> Result:
+        """Return a result, without waiting for it. "result" is the main one."""
+        return Result(self, self._result_name(name))
+
+    @property
+    def values(self) -> dict[str, Any]:
+        """The values that the code has returned. This waits for the job."""
+        return {value["name"]: _plain(value) for value in self.wait()._info.get("values", [])}
+
+    @property
+    def units(self) -> dict[str, str]:
+        """The units of those values that have one. This waits for the job."""
+        return {value["name"]: value["unit"] for value in self.wait()._info.get("values", []) if value.get("unit")}
+
+    @property
+    def results(self) -> dict[str, Result]:
+        """The results that the job has left, also if it has failed. This waits for its end."""
+        self._wait_for_end()
+        return {file["id"]: Result(self, file["id"], file) for file in self._info["results"]}
+
+    def log(self, stream: str = "stdout") -> str:
+        """Return what the code has written so far to "stdout" or "stderr"."""
+        return self._log(stream, 0)
+
+    def _log(self, stream: str, offset: int) -> str:
+        data = bytearray()
+        while True:
+            chunk, offset = self._connection.send(
+                "GET",
+                self._path("logs", stream),
+                lambda answer: (read_body(answer), int(answer.headers["Consort-Log-Next"])),
+                params={"offset": offset},
+            )
+            if not chunk:
+                return data.decode(errors="replace")
+            data += chunk
+
+    def _ipython_key_completions_(self) -> list[str]:
+        names = [file["id"] for file in self._info["results"]]
+        try:
+            return list(dict.fromkeys(super()._ipython_key_completions_() + names))
+        except ConsortError:
+            if not names:
+                raise
+            return names  # a shared job can be of a code that the user must not see
+
+    def _has_ended(self) -> bool:
+        return self._info["phase"] in ("COMPLETED", "ERROR", "ABORTED", "ARCHIVED", "HELD")
+
+    def _has_completed(self) -> bool:
+        attempts, phase = self._info["attempts"], self._info["phase"]
+        had_completed = self._info.get("reusedFrom") or attempts and attempts[-1]["state"] == "committed"
+        return bool(phase == "COMPLETED" or phase == "ARCHIVED" and had_completed and not self._info.get("error"))
+
+    def _cause(self) -> str:
+        return str(self._info.get("error", {}).get("message") or self._info.get("reason", ""))
+
+    def _status(self) -> Status:
+        info, detail = self._info, self._cause()
+        if not detail and self.running() and info["attempts"]:
+            detail = "at " + info["attempts"][-1]["site"]
+        title = f"{info['definition']} job {self.id}"
+        return Status(title, info["phase"], detail, self.url, has_ended=self._has_ended())
+
+    def _failure(self) -> Failed:
+        message, log = str(self._status()), ""
+        with contextlib.suppress(ConsortError):  # the cause matters more, and logs expire
+            stream, log = self._end_of_log()
+        if log:
+            message += f"\nThe end of its {stream}:\n" + "\n".join("  " + line for line in log.split("\n"))
+        return Failed(f"{message}\n{self.url}", self.id, self._info["phase"], self._cause(), log)
+
+    def _end_of_log(self) -> tuple[str, str]:
+        sizes = {log["name"]: log["size"] for attempt in self._info["attempts"][-1:] for log in attempt.get("logs", [])}
+        for stream in ("stderr", "stdout"):
+            if sizes.get(stream):
+                text = self._log(stream, max(0, sizes[stream] - _LOG_BYTES))
+                return stream, printable("\n".join(text.splitlines()[-_LOG_LINES:]))
+        return "", ""
+
+
+def _plain(value: Json) -> Any:
+    """Return a value. JSON lacks NaN and infinity, so they come as texts."""
+    is_number = value["type"] == "number" and value["value"] is not None
+    return float(value["value"]) if is_number else value["value"]

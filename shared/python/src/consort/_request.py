@@ -1,0 +1,117 @@
+"""Turns the arguments of a call into the values, settings and files of a request."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, Union
+
+from . import _files, _tables, _values
+from ._errors import suggestion
+from ._files import Upload
+from ._http import Json
+from ._job import Job
+from ._optional import is_a
+from ._result import Result
+from ._sweep import Sweep, SweepResult
+
+Item = Union[str, Upload]
+
+_REFERENCE = re.compile(r"\s*(consort:|sweep:|[a-z][a-z0-9+.-]+://)", re.IGNORECASE)
+_RESOURCE_UNITS = {"memory": "byte", "scratch": "byte"}
+_SETTING_UNITS = {"EXECUTIONDURATION": "s"}
+
+
+class Fields:
+    """The inputs, parameters and resources of a code."""
+
+    def __init__(self, definition: Json) -> None:
+        self._code = definition["name"]
+        self.inputs: list[Json] = definition["inputs"] or []
+        self.parameters: list[Json] = definition["parameters"] or []
+        self.resources: list[Json] = [
+            {**limits, "name": "resource_" + key, "type": "long", "unit": _RESOURCE_UNITS.get(key)}
+            for key, limits in definition["resources"].items()
+            if isinstance(limits, dict)
+        ]
+        self._all = {spec["name"].lower(): spec for spec in self.inputs + self.parameters + self.resources}
+
+    def __contains__(self, name: str) -> bool:
+        return name.lower() in self._all
+
+    def find(self, name: str) -> Json:
+        if name not in self:
+            known = [spec["name"] for spec in self._all.values()]
+            raise TypeError(f"{self._code} has no parameter or input {name!r}; {suggestion(name, known)}")
+        return self._all[name.lower()]
+
+    def values(self, *groups: Mapping[str, object]) -> dict[str, list[Item]]:
+        values: dict[str, list[Item]] = {}
+        for name, value in (pair for group in groups for pair in group.items()):
+            spec = self.find(name)
+            if spec["name"] in values:
+                raise TypeError(f"{spec['name']} is given twice")
+            values[spec["name"]] = _items(spec, value)
+        return {name: items for name, items in values.items() if items}
+
+    def each(self, name: str, values: Any) -> str | list[Item]:
+        """Return the values of the rows for one name, or a text that the server expands."""
+        spec = self.find(name)
+        if isinstance(values, Sweep):
+            values = values["result"]
+        if isinstance(values, SweepResult):
+            return values.reference
+        if isinstance(values, str) and ("from" not in spec or values.startswith("sweep:")):
+            return values
+        if not _values.is_sequence(values) or _files.is_one_file(values) or isinstance(values, Job):
+            raise TypeError(f"each[{name!r}] must be a list of values, such as sorted(Path().glob('*.fits')) for files")
+        return [_cell(spec, value) for value in _values.elements(values)]
+
+    def rows(self, table: Any) -> tuple[list[str], list[list[Item]]]:
+        """Return the columns and the cells of a table, a dictionary of columns, or a list of dictionaries."""
+        columns = _columns(table)
+        if len({len(column) for column in columns.values()}) > 1:
+            raise ValueError("the columns of rows have different lengths")
+        specs = [{"name": name} if name.lower() == "row" else self.find(name) for name in columns]
+        return list(columns), [list(map(_cell, specs, line)) for line in zip(*columns.values())]
+
+
+def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
+    named = {name.upper(): value for name, value in (given or {}).items() if value is not None}
+    return {name: _values.texts({"name": name, "unit": _SETTING_UNITS.get(name)}, named[name]) for name in named}
+
+
+def _columns(table: Any) -> dict[str, list[Any]]:
+    if is_a(table, "pandas.DataFrame"):
+        return {name: list(table[name].astype(object).where(table[name].notna(), None)) for name in table}
+    if _tables.is_table(table):
+        table = table.columns
+    if isinstance(table, Mapping) and all(map(_values.is_sequence, table.values())):
+        return {name: _values.elements(column) for name, column in table.items()}
+    lines = list(table) if _values.is_sequence(table) else [None]
+    if all(isinstance(line, Mapping) for line in lines):
+        return {name: [line.get(name) for line in lines] for name in {name: None for line in lines for name in line}}
+    raise TypeError("rows must be a table, a dictionary of columns or a list of dictionaries")
+
+
+def _cell(spec: Json, value: object) -> Item:
+    items = _items(spec, value.decode() if is_a(value, "numpy.bytes_") and isinstance(value, bytes) else value)
+    if len(items) > 1:
+        raise ValueError(f"{spec['name']}: a row can have only one value of it, not {len(items)}")
+    return items[0] if items else ""
+
+
+def _items(spec: Json, value: Any) -> list[Item]:
+    if "from" not in spec:
+        return list(_values.texts(spec, value))
+    if isinstance(value, (Job, Sweep)):
+        value = value["result"]
+    if isinstance(value, (Result, SweepResult)):
+        return [value.reference]
+    if _values.is_missing(value):
+        return []
+    if isinstance(value, (str, int)) and (value == "" or _REFERENCE.match(str(value)) or "id" in spec["from"]):
+        return [str(value)]
+    if _values.is_sequence(value) and not _files.is_one_file(value) and not isinstance(value, bytearray):
+        return [item for element in _values.elements(value) for item in _items(spec, element)]
+    return [_files.upload(spec, value)]

@@ -1,0 +1,129 @@
+"""A result of a job."""
+
+from __future__ import annotations
+
+import base64
+import builtins
+import html
+import io
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from . import _download, _tables
+from ._errors import ConsortError, suggestion
+from ._http import Connection, Json, path
+
+if TYPE_CHECKING:
+    from ._job import Job
+
+_PICTURES = ("image/png", "image/jpeg", "image/gif", "image/svg+xml")
+_LARGEST_PICTURE = 10 << 20
+
+
+class Result:
+    """A file or a collection of files that a job makes. Reading it waits for the job; using it as an input does not."""
+
+    def __init__(self, job: Job, name: str, file: Json | None = None, member: str = "") -> None:
+        self.job, self.name, self._known, self._member = job, name, file, member
+
+    @property
+    def reference(self) -> str:
+        """The text that names it as an input, also on the command line."""
+        return f"consort:{self.job.id}/{self.name}" + (f"/{self._member}" if self._member else "")
+
+    @property
+    def url(self) -> str:
+        """Its address. It needs the same login as the job."""
+        return str(self._file()["url"])
+
+    def bytes(self) -> builtins.bytes:
+        file = self._file()
+        if file.get("collection"):
+            raise ConsortError(f"{self.name} is a collection; use files(), save(FOLDER) or result[PATH]")
+        _download.fetch(self.job._connection, _target(self.job.id, file), file, out := io.BytesIO())
+        return out.getvalue()
+
+    def text(self, encoding: str = "utf-8-sig") -> str:
+        return self.bytes().decode(encoding)
+
+    def table(self) -> Any:
+        """Return an astropy.table.Table from VOTable, FITS, ECSV, CSV or text with columns."""
+        _tables.table_class()  # before the wait
+        return _tables.read(self.bytes(), self.reference)
+
+    def save(self, path: str | os.PathLike[str] = ".") -> Path:
+        """Write it to a path, or into a folder that exists or ends with "/". Return where it is.
+
+        A file with other content is replaced. A collection is always written into a folder.
+        """
+        file, place = self._file(), Path(path).expanduser()
+        if place.is_dir() or file.get("collection") or os.fspath(path).endswith(("/", os.sep)):
+            return save_into(self.job._connection, self.job.id, file, place)
+        _download.save(self.job._connection, _target(self.job.id, file), file, place)
+        return place
+
+    def files(self) -> dict[str, Result]:
+        """Return the files of a collection by their paths."""
+        if not self._file().get("collection"):
+            raise ConsortError(f"{self.reference} is one file, not a collection")
+        pages = self.job._connection.pages(path("jobs", self.job.id, "results", self.name, "members"))
+        return {m["path"]: Result(self.job, self.name, m, m["path"]) for page in pages for m in page["members"]}
+
+    def __getitem__(self, member: str) -> Result:
+        """Return one file of a collection, without waiting for it."""
+        if not isinstance(member, str):
+            raise TypeError(f"a file of {self.name} is named by its path; files() lists them")
+        return Result(self.job, self.name, member=member)
+
+    def __repr__(self) -> str:
+        return f"<result {self.reference}>"
+
+    def _repr_html_(self) -> str | None:
+        """Show a picture if the job has made it already. In an img element, an SVG file runs no script."""
+        file = self._known or next((f for f in self.job._info["results"] if f["id"] == self.name), {})
+        kind = file.get("contentType")
+        if kind not in _PICTURES or file.get("collection") or file["size"] > _LARGEST_PICTURE:
+            return None
+        data = base64.b64encode(Result(self.job, self.name, file).bytes()).decode()
+        return f'<img alt="{html.escape(self.name)}" src="data:{kind};base64,{data}">'
+
+    def _file(self) -> Json:
+        if self._known is None and self._member:
+            files = Result(self.job, self.name).files()
+            if self._member not in files:
+                raise ConsortError(f"{self.name} has no file {self._member!r}; {suggestion(self._member, files)}")
+            self._known = files[self._member]._known
+        if self._known is None:
+            info = self.job.wait()._info
+            if info["phase"] == "ARCHIVED":
+                raise ConsortError(
+                    f"the files of job {self.job.id} have expired; delete() the job, and submit it again"
+                )
+            self._known = next((file for file in info["results"] if file["id"] == self.name), None)
+        if self._known is None:
+            raise ConsortError(f"job {self.job.id} has completed without its optional result {self.name!r}")
+        return self._known
+
+
+def _target(job: str, file: Json) -> str:
+    """Return the path of a file at any node. Its URL can have a common name of the nodes, which may have failed."""
+    start, middle, end = file["url"].partition(f"/{job}/results/")
+    return str(start[start.rindex("/rest/") :] + middle + end)
+
+
+def save_into(connection: Connection, job: str, file: Json, folder: Path) -> Path:
+    """Write a result into a folder. Return the path of the file, or of the folder that has the collection."""
+    if not file.get("collection"):
+        place = _download.below(folder, (file.get("fileName") or file.get("path") or file["id"]).rpartition("/")[2])
+        _download.save(connection, _target(job, file), file, place)
+        return place
+
+    root = folder
+    for page in connection.pages(path("jobs", job, "results", file["id"], "members")):
+        root = _download.below(folder, page["root"]) if page.get("root") else root
+        for empty in page.get("folders", []):
+            _download.below(folder, empty).mkdir(parents=True, exist_ok=True)
+        for member in page["members"]:
+            _download.save(connection, _target(job, member), member, _download.below(folder, member["path"]))
+    return root

@@ -1,0 +1,135 @@
+"""Sends new jobs and sweeps, with their files."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import PurePosixPath
+
+from ._errors import Refused, warn
+from ._files import Content, Upload
+from ._http import Connection, Json, new_key, path, read_body, read_json
+from ._multipart import Multipart
+from ._progress import Meter
+from ._request import Item
+
+_CHECKED_SIZE = 1 << 20  # bytes from which asking first is cheaper than sending in vain
+_FILES_AT_ONCE = 5000  # in one question
+_PARALLEL_UPLOADS = 8
+
+
+def submit_job(connection: Connection, request: Json, values: dict[str, list[Item]]) -> Json:
+    uploads = [(name, item) for name, items in values.items() for item in items if isinstance(item, Upload)]
+    texts = {name: [item for item in items if isinstance(item, str)] for name, items in values.items()}
+    request = {**request, "values": {name: given for name, given in texts.items() if given}, "run": True}
+    if uploads:
+        body = Multipart(request, uploads)
+        if len(body) >= _CHECKED_SIZE:
+            _check_sizes(connection, request["definition"], uploads)
+        headers = {**new_key(), "Content-Type": body.content_type}
+        with Meter("upload", len(body)) as meter:
+            job = connection.send("POST", path("jobs"), read_json, data=_Metered(body, meter), headers=headers)
+    else:
+        job = connection.post(path("jobs"), request, headers=new_key())
+    warn(job.get("warnings") or [])
+    return job
+
+
+class _Metered:
+    def __init__(self, body: Multipart, meter: Meter) -> None:
+        self._body, self._meter, self._sent = body, meter, 0
+
+    def __len__(self) -> int:
+        return len(self._body)
+
+    def __iter__(self) -> Iterator[bytes]:
+        self._meter.add(-self._sent)  # of an earlier try
+        self._sent = 0
+        for chunk in self._body:
+            yield chunk
+            self._sent += len(chunk)
+            self._meter.add(len(chunk))
+
+
+def _check_sizes(connection: Connection, definition: str, uploads: list[tuple[str, Upload]]) -> None:
+    """Raise the refusal of files that are too large. During the upload, it would look like a broken connection."""
+    files = [
+        {"input": name, "name": upload.name, "size": upload.size, "folder": upload.content is None}
+        | {"largestFile": max(map(len, upload.members.values()), default=0)}
+        for name, upload in uploads
+    ]
+    connection.post(path("uploads", "check"), {"definition": definition, "files": files})
+
+
+class SweepFiles:
+    """The files of a sweep. A request names them by their hashes, and only those that the server lacks are sent."""
+
+    def __init__(self) -> None:
+        self._uploads: dict[str, Upload] = {}
+        self._copies: dict[str, int] = {}
+        self._contents: dict[str, Content] = {}  # by SHA-256
+
+    def texts(self, items: Iterable[Item]) -> list[str]:
+        return [item if isinstance(item, str) else "@" + self._add(item) for item in items]
+
+    def _add(self, upload: Upload) -> str:
+        key = upload.path
+        if self._uploads.get(key, upload) != upload:  # objects in memory all have the name of their input
+            number = self._copies[key] = self._copies.get(key, 1) + 1
+            name = PurePosixPath(key)
+            key = str(name.with_name(f"{name.stem}-{number}{name.suffix}"))
+        self._uploads[key] = upload
+        return key
+
+    def describe(self) -> dict[str, Json]:
+        return {key: self._describe(upload) for key, upload in self._uploads.items()}
+
+    def _describe(self, upload: Upload) -> Json:
+        if upload.content is not None:
+            return self._file(upload.content)
+        members = {name: {"size": 0} if name.endswith("/") else self._file(c) for name, c in upload.members.items()}
+        return {"size": upload.size, "members": members}
+
+    def _file(self, content: Content) -> Json:
+        sha256 = content.sha256()
+        self._contents[sha256] = content
+        return {"sha256": sha256, "size": content.size}
+
+    def send(self, connection: Connection, sweep: str) -> None:
+        files = [{"sha256": sha256, "size": content.size} for sha256, content in self._contents.items()]
+        missing: list[Json] = []
+        for first in range(0, len(files), _FILES_AT_ONCE):
+            some = {"files": files[first : first + _FILES_AT_ONCE]}
+            missing += connection.post(path("sweeps", sweep, "missing"), some)["files"] or []
+
+        def put(file: Json) -> int:
+            content, target = self._contents[file["sha256"]], path("sweeps", sweep, "files", file["sha256"])
+            connection.send(
+                "PUT", target, read_body, data=content, headers={"Content-Type": "application/octet-stream"}
+            )
+            return content.size
+
+        with Meter("upload", sum(file["size"] for file in missing)) as meter, contextlib.ExitStack() as stack:
+            senders = ThreadPoolExecutor(_PARALLEL_UPLOADS)
+            stack.callback(senders.shutdown, wait=False, cancel_futures=True)  # Ctrl-C must not wait for all files
+            for size in senders.map(put, missing):
+                meter.add(size)
+
+
+def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Json:
+    request = {**request, "files": files.describe()}
+    if sum(file["size"] for file in request["files"].values()) >= _CHECKED_SIZE:
+        _post_sweep(connection, {**request, "dryRun": True})
+    files.send(connection, request["name"])
+    change = _post_sweep(connection, request)
+    warn(f"{request['name']}: {note}" for note in change.get("notes", []))
+    return dict(change["sweep"])
+
+
+def _post_sweep(connection: Connection, request: Json) -> Json:
+    try:  # a busy server needs minutes to check 100,000 rows, and is silent meanwhile
+        return connection.post(path("sweeps"), request, headers=new_key(), timeout=(75, 600))
+    except Refused as error:
+        error.args = (str(error).replace("Use --replace ", "Use replace=True "),)
+        raise

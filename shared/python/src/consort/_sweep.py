@@ -1,0 +1,168 @@
+"""A sweep, and a result of all its rows."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote
+
+import requests
+
+from . import _download, _tables
+from ._errors import ConsortError, Failed, suggestion, warn
+from ._http import Json, path, read_body
+from ._job import Job
+from ._progress import Progress, Status
+from ._result import save_into
+from ._task import Task
+
+_COUNTED = ("running", "waiting", "held", "failed", "aborted")
+
+
+class Sweep(Task):
+    """Many jobs of one code. `sweep["NAME"]` is a result of all rows. A sweep is a future, like a job.
+
+    `where` selects rows, such as "power>0.3" or ["phase=ERROR", "band=g"].
+    """
+
+    _kind = "sweeps"
+
+    @property
+    def name(self) -> str:
+        return str(self._info["name"])
+
+    def table(self, where: str | Sequence[str] = (), *, partial: bool = False) -> Any:
+        """Wait, and return an astropy.table.Table with a line for each row: what varies, and the returned values.
+
+        If rows have failed, this raises Failed, unless `partial` is true.
+        """
+        return self._table(where, partial, None)
+
+    def save(self, path: str | os.PathLike[str], where: str | Sequence[str] = (), *, partial: bool = False) -> Path:
+        """Write what table() returns to a file that ends in .csv, .ecsv, .vot or .fits. This needs no astropy."""
+        place = Path(path).expanduser()
+        if not place.suffix:
+            raise ValueError(
+                f"{place} needs the ending .csv, .ecsv, .vot or .fits; for files, use sweep[RESULT].save()"
+            )
+        data = self._table_file(place.suffix[1:].lower(), where, partial, None)
+        place.parent.mkdir(parents=True, exist_ok=True)
+        place.write_bytes(data)
+        return place
+
+    def rows(self, where: str | Sequence[str] = ()) -> list[Json]:
+        """Return the rows as the JSON API has them at the moment, without waiting."""
+        pages = self._connection.pages(self._path("rows"), where=where, limit=1000)
+        return [row for page in pages for row in page["rows"]]
+
+    def job(self, row: str) -> Job:
+        """Return the job of a row. Rows get their jobs gradually, so this may wait."""
+        with contextlib.closing(Progress(unit="row")) as progress:
+            while True:
+                self._refresh()
+                found = [r for r in self.rows("row=" + row) if r["name"] == row]
+                if not found:
+                    names = (r["name"] for r in self.rows())
+                    raise KeyError(f"sweep {self.name} has no row {row!r}; {suggestion(row, names)}")
+                if found[0].get("job"):
+                    return self._client.job(found[0]["job"])
+                if self._has_ended():
+                    raise ConsortError(f"row {row} of {self.name} has no job: {found[0].get('reason', 'it has ended')}")
+                if self._info.get("reason"):
+                    progress.show(self._status())
+                time.sleep(1 if self._info.get("reason") else 0.05)
+
+    def __getitem__(self, name: str) -> SweepResult:
+        return SweepResult(self, self._result_name(name))
+
+    def _finish(self, partial: bool) -> None:
+        self._refresh()  # another submit may have added rows
+        if partial:
+            self._wait_for_end()
+        else:
+            self.wait()
+
+    def _table(self, where: str | Sequence[str], partial: bool, stack: str | None) -> Any:
+        _tables.table_class()  # before the wait
+        return _tables.read(self._table_file("ecsv", where, partial, stack), "the table of " + self.name)
+
+    def _table_file(self, form: str, where: str | Sequence[str], partial: bool, stack: str | None) -> bytes:
+        def read(answer: requests.Response) -> bytes:
+            data = read_body(answer)
+            warn(unquote(note) for note in answer.raw.headers.getlist("Consort-Note"))
+            return data
+
+        self._finish(partial)
+        query = {"format": form, "where": where, "stack": stack}
+        return self._connection.send("GET", self._path("table"), read, params=query, timeout=(10, 600))
+
+    def _has_ended(self) -> bool:
+        return "ended" in self._info
+
+    def _status(self) -> Status:
+        counts = self._info["counts"]
+        parts = [f"{counts['completed']} of {counts['rows']} completed"]
+        parts += [f"{counts[state]} {state}" for state in _COUNTED if counts[state]]
+        if self._info.get("secondsLeft", 0) >= 90:
+            parts.append(f"about {self._info['secondsLeft'] / 60:.0f} min left")
+        if self._info.get("reason"):
+            parts.append(self._info["reason"])
+        title, done = (
+            f"{self._info['definition']} sweep {self.name}",
+            counts["rows"] - counts["running"] - counts["waiting"],
+        )
+        return Status(title, self._info["phase"], ", ".join(parts), self.url, done, counts["rows"], self._has_ended())
+
+    def _failure(self) -> Failed:
+        failures = self._info.get("failures", [])
+        lines = [str(self._status())]
+        lines += [f"{group['rows']} like row {group['row']}: {group['reason']}" for group in failures[:5]]
+        first = Failed("", cause=failures[0]["reason"] if failures else "")
+        if failures and failures[0].get("job"):
+            with contextlib.suppress(ConsortError):
+                first = Job(self._client, self._connection.get(path("jobs", failures[0]["job"])))._failure()
+                lines.append(str(first))
+        lines.append("Submit it again to retry these rows. To do without them, use partial=True.")
+        return Failed("\n".join(lines), first.job, self._info["phase"], first.cause, first.log)
+
+
+class SweepResult:
+    """One result of all rows of a sweep. As an input, it gives a job all these files; in `each`, one to each row."""
+
+    def __init__(self, sweep: Sweep, name: str, is_partial: bool = False) -> None:
+        self.sweep, self.name, self._is_partial = sweep, name, is_partial
+
+    @property
+    def reference(self) -> str:
+        """The text that names it as an input, also on the command line."""
+        return f"sweep:{self.sweep.id}/{self.name}" + (":partial" if self._is_partial else "")
+
+    def partial(self) -> SweepResult:
+        """Return the same result without the rows that fail."""
+        return SweepResult(self.sweep, self.name, True)
+
+    def table(self, where: str | Sequence[str] = ()) -> Any:
+        """Wait, and return the tables of all rows as one astropy.table.Table, with the column "row"."""
+        return self.sweep._table(where, self._is_partial, self.name)
+
+    def save(self, folder: str | os.PathLike[str], where: str | Sequence[str] = ()) -> dict[str, Path]:
+        """Wait, and write the files as FOLDER/ROW/FILE. Return their paths by the names of the rows."""
+        self.sweep._finish(self._is_partial)
+        saved, lacking = {}, []
+        for row in self.sweep.rows(where):
+            file = next((file for file in row.get("results", []) if file["id"] == self.name), None)
+            if file is None or row.get("expired") or row["phase"] != "COMPLETED":
+                lacking.append(row["name"])
+                continue
+            place = _download.below(Path(folder).expanduser(), row["name"])
+            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place)
+        if lacking:
+            warn([f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"])
+        return saved
+
+    def __repr__(self) -> str:
+        return f"<result {self.name} of sweep {self.sweep.name}>"

@@ -1,0 +1,197 @@
+"""What jobs and sweeps have in common: they can be waited for, shown, and used as futures."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import math
+import threading
+import time
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from ._errors import ConsortError, Refused, Unreachable, suggestion, warn
+from ._http import Json, path, read_body, read_json
+from ._optional import in_notebook
+from ._progress import Output, Progress, Status
+
+if TYPE_CHECKING:
+    from ._client import Client
+
+_POLL_SECONDS = 10  # the reason why a job waits can change without a new version
+_OUTAGE_SECONDS = 300  # for which a wait continues without an answer
+_LEAST_GAP = 0.1  # seconds between two requests of a wait
+
+Self = TypeVar("Self", bound="Task")
+
+
+class Task(concurrent.futures.Future[Any]):
+    """A job or a sweep. As a future, its result is the task itself."""
+
+    _kind: str  # its routes, and its pages
+
+    def __init__(self, client: Client, info: Json) -> None:
+        super().__init__()
+        self._client, self._connection, self._info = client, client._connection, info
+        self._outputs: list[Output] = []
+        self._lock = threading.RLock()
+        self._is_settled = self._is_cancelled = self._has_warned = False
+        self.id: str = info["id"]
+
+    @property
+    def url(self) -> str:
+        """The address of its page."""
+        return f"{self._connection.server}/{self._kind}/{self.id}"
+
+    @property
+    def info(self) -> Json:
+        """All that the JSON API says about it at the moment."""
+        self._refresh()
+        return self._info
+
+    @property
+    def phase(self) -> str:
+        """Such as QUEUED, EXECUTING, COMPLETED, ERROR or ABORTED."""
+        return str(self.info["phase"])
+
+    def wait(self: Self, timeout: float | None = None) -> Self:
+        """Wait for the end, and raise Failed unless it has completed. Ctrl-C and the timeout end only the wait."""
+        self._wait_for_end(timeout)
+        if not self._has_completed():
+            raise self._failure()
+        return self
+
+    def result(self: Self, timeout: float | None = None) -> Self:
+        """The same as wait(), under its name in concurrent.futures."""
+        if self.cancelled():
+            raise concurrent.futures.CancelledError
+        if self.done() and not self._has_ended():  # it was deleted, or the login has ended
+            super().result()
+        return self.wait(timeout)
+
+    def running(self) -> bool:
+        return bool(self._info["phase"] == "EXECUTING")
+
+    def abort(self) -> None:
+        """End it at the server, unless it has ended."""
+        try:
+            self._connection.send("POST", self._path("abort"), read_body)
+        except Refused as error:
+            if error.code != "illegal-phase":
+                raise
+        self._refresh()
+
+    def cancel(self) -> bool:
+        """Abort it, also while it runs. Return whether that has ended it."""
+        if not self.done():
+            self._is_cancelled = True
+            self.abort()
+            self._wait_for_end()
+        return self.cancelled()
+
+    def delete(self) -> None:
+        """Delete it at the server, with its files."""
+        self._connection.delete(self._path())
+        self._settle(ConsortError(f"{self._status().title} was deleted"))
+
+    def __iter__(self) -> Iterator[str]:
+        """Return the names of the results."""
+        return iter(self._ipython_key_completions_())
+
+    def __repr__(self) -> str:
+        return f"<{self._status()}>"
+
+    def _ipython_display_(self) -> None:
+        if not in_notebook():
+            print(repr(self))
+            return
+        with self._lock:
+            self._outputs.append(Output(self._status()))
+
+    def _ipython_key_completions_(self) -> list[str]:
+        return [output["name"] for output in self._declared_results()]
+
+    def _declared_results(self) -> list[Json]:
+        return self._client._outputs(f"{self._info['definition']}@{self._info['definitionVersion']}")
+
+    def _result_name(self, name: str) -> str:
+        names = list(self)
+        if name in names:
+            return name
+        if name == "result" and (main := [output for output in self._declared_results() if output.get("main")]):
+            return str(main[0]["name"])
+        raise KeyError(f"{self._info['definition']} has no result {name!r}; {suggestion(name, names)}")
+
+    def _status(self) -> Status:
+        raise NotImplementedError
+
+    def _has_ended(self) -> bool:
+        raise NotImplementedError
+
+    def _has_completed(self) -> bool:
+        return bool(self._info["phase"] == "COMPLETED")
+
+    def _failure(self) -> ConsortError:
+        raise NotImplementedError
+
+    def _path(self, *parts: str) -> str:
+        return path(self._kind, self.id, *parts)
+
+    def _refresh(self, wait: int = 0, retry_for: float | None = None) -> None:
+        """Read the state. With `wait`, the server answers when it has changed, or after so many seconds."""
+        query = {"wait": wait, "version": self._info["version"]} if wait else {}
+        timeout = (10, wait + 30)
+        self._update(self._connection.send("GET", self._path(), read_json, retry_for, params=query, timeout=timeout))
+
+    def _update(self, info: Json) -> None:
+        with self._lock:
+            if info["version"] >= self._info["version"]:  # the answers for two threads can overtake each other
+                self._info = info
+            for output in self._outputs:
+                output.show(self._status())
+        if self._has_ended() and not self._is_settled:
+            self._settle(None if self._has_completed() else self._failure())
+
+    def _settle(self, error: Exception | None) -> None:
+        """End the future, once."""
+        with self._lock:
+            if self._is_settled:
+                return
+            self._is_settled = True
+        if self._is_cancelled and self._info["phase"] == "ABORTED":
+            super().cancel()
+            self.set_running_or_notify_cancel()
+        elif error:
+            self.set_exception(error)
+        else:
+            self.set_result(self)
+
+    def _wait_for_end(self, timeout: float | None = None) -> None:
+        if not self._has_completed():  # a held job, or a sweep that has failed, may be running again
+            with contextlib.closing(Progress(unit="row")) as progress:
+                self._poll(progress, math.inf if timeout is None else time.monotonic() + timeout)
+        if not self._has_warned:
+            self._has_warned = True
+            warn(f"{self._status().title}: {note}" for note in self._info.get("notes", []))
+
+    def _poll(self, progress: Progress, deadline: float) -> None:
+        last_answer, wait, is_shown = time.monotonic(), 0, False
+        while True:
+            try:
+                self._refresh(wait, retry_for=0)
+                status, last_answer, pause = self._status(), time.monotonic(), _LEAST_GAP
+            except Unreachable as error:
+                if time.monotonic() - last_answer > max(_OUTAGE_SECONDS, self._connection.retry_for):
+                    raise
+                status, pause = dataclasses.replace(self._status(), detail=f"{error}; trying again"), 1
+
+            if is_shown or not status.has_ended:
+                is_shown = True
+                progress.show(status)
+            if status.has_ended:
+                return
+            if (left := deadline - time.monotonic()) <= 0:
+                raise concurrent.futures.TimeoutError(f"{status}. It continues at the server.")
+            time.sleep(min(left, pause))
+            wait = int(min(left, _POLL_SECONDS))

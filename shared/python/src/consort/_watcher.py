@@ -1,0 +1,69 @@
+"""Follows jobs and sweeps in the background, so that futures end and the outputs of a notebook stay current."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+
+from ._errors import ConsortError, Unreachable
+from ._http import Connection, path
+from ._task import Task
+
+_FEW = 3  # up to this many jobs are read one by one
+_LONGEST_PAUSE = 10  # seconds
+
+
+class Watcher:
+    """One thread for all tasks of a client. It runs only while some of them have not ended."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        self._lock = threading.Lock()
+        self._tasks: list[Task] = []
+        self._last_change = 0.0
+
+    def add(self, task: Task) -> None:
+        task._update(task._info)
+        if task.done():
+            return
+        with self._lock:
+            if not self._tasks:
+                threading.Thread(target=self._run, name="consort", daemon=True).start()
+            self._tasks.append(task)
+            self._last_change = time.monotonic()
+
+    def _run(self) -> None:
+        while True:
+            time.sleep(min(_LONGEST_PAUSE, 0.5 + max(0, time.monotonic() - self._last_change) / 10))
+            with self._lock:
+                tasks = self._tasks = [task for task in self._tasks if not task.done()]
+                if not tasks:
+                    return
+            with contextlib.suppress(Unreachable):  # jobs continue during an outage
+                self._read(list(tasks))
+
+    def _read(self, tasks: list[Task]) -> None:
+        phases = self._active_phases([task for task in tasks if task._kind == "jobs"])
+        for task in tasks:
+            before = task._info
+            if phases.get(task.id) == (before["phase"], before.get("reason")):
+                continue
+            try:
+                task._refresh(retry_for=0)
+            except Unreachable:
+                raise
+            except Exception as error:  # whoever waits for the future must not wait forever
+                task._settle(error)
+            if task._info["version"] != before["version"]:
+                self._last_change = time.monotonic()
+
+    def _active_phases(self, jobs: list[Task]) -> dict[str, tuple[str, str | None]]:
+        """Return phase and reason of jobs that have not ended, with one request for 500 of them."""
+        phases: dict[str, tuple[str, str | None]] = {}
+        if len(jobs) > _FEW:
+            pages = self._connection.pages(path("jobs"), phase=["QUEUED", "EXECUTING"], limit=500)
+            with contextlib.suppress(ConsortError):  # without a list, each job is read
+                for _, page in zip(range(len(jobs) // _FEW), pages):
+                    phases.update({job["id"]: (job["phase"], job.get("reason")) for job in page["jobs"]})
+        return phases
