@@ -86,8 +86,8 @@ func TestReadmeWorks(t *testing.T) {
 func needReadmeClients(t *testing.T) {
 	t.Helper()
 	testenv.Need(t, "sh", "curl", "awk", python)
-	if out, err := exec.Command(python, "-c", "import requests, astropy, pyvo").CombinedOutput(); err != nil {
-		testenv.Skip(t, "needs python3-pyvo and python3-requests: "+string(out))
+	if out, err := exec.Command(python, "-c", "import requests, astropy, ensurepip").CombinedOutput(); err != nil {
+		testenv.Skip(t, "needs python3-astropy, python3-requests and python3-venv: "+string(out))
 	}
 }
 
@@ -98,10 +98,11 @@ func runSnippets(t *testing.T, dev *devServer, page string) {
 	var all []string
 	for _, s := range steps {
 		text := strings.ReplaceAll(s.text, "http://127.0.0.1:8080", dev.url)
+		text = strings.ReplaceAll(text, "python3 -m venv", python+" -m venv")
 		all = append(all, strings.ReplaceAll(text, "127.0.0.1:8090", second))
 	}
 	sh := startShell(t, dev.dir, append(os.Environ(), "NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1", "HOME="+dev.dir,
-		"PYTHONWARNINGS=ignore"), "sh", "-u")
+		"PIP_NO_INDEX=1"), "sh", "-u")
 	sh.run(t, all, steps)
 }
 

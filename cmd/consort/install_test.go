@@ -29,7 +29,7 @@ func TestInstall(t *testing.T) {
 	if out, err := exec.Command(filepath.Join(bin, "consort-agent"), "version").Output(); err != nil {
 		t.Errorf("the installed agent: %v: %s", err, out)
 	}
-	inPath := []string{"HOME=" + home, "PATH=" + bin + ":/usr/bin:/bin", "PYTHONWARNINGS=ignore"}
+	inPath := []string{"HOME=" + home, "PATH=" + bin + ":/usr/bin:/bin", "PIP_NO_INDEX=1"}
 	t.Run("README", func(t *testing.T) {
 		url, _ := startInstalled(t, filepath.Join(bin, "consort"), inPath)
 		steps := snippets(t, readPage(t, "README.md"))

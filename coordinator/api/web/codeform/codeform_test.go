@@ -376,7 +376,8 @@ func TestAnonymousForm(t *testing.T) {
 
 // TestPrograms runs what a form shows for curl and Python, with values that mean something to shells, curl and Python.
 func TestPrograms(t *testing.T) {
-	testenv.Need(t, "curl", "python3", "sh")
+	testenv.Need(t, "curl", "sh")
+	needPython(t)
 	n := coordtest.New(t, withEverything)
 	alice := newBrowser(t, n).Login(coordtest.Alice)
 	dir := t.TempDir()
@@ -396,14 +397,10 @@ func TestPrograms(t *testing.T) {
 	if len(programs) != 3 {
 		t.Fatalf("%d programs in %s", len(programs), page)
 	}
-	for i, shell := range []string{"sh", "python3"} {
-		if shell == "python3" && exec.Command("python3", "-c", "import requests").Run() != nil {
-			t.Log("Python has no module requests")
-			continue
-		}
+	for i, shell := range []string{"sh", python} {
 		text := html.UnescapeString(programs[i][1])
-		cmd := exec.Command(shell, "-c", text)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CONSORT_TOKEN="+coordtest.Alice, "MY_PASSWORD=hush")
+		cmd := exec.Command(shell, "-c", strings.Replace(text, "job.wait()\n", "", 1)) // no site runs the job
+		cmd.Dir, cmd.Env, cmd.Stderr = dir, programEnvironment(t), t.Output()
 		out, err := cmd.Output()
 		if err != nil {
 			t.Fatalf("%v: %s\n%s", err, out, text)

@@ -1,0 +1,50 @@
+package worldtest
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/shared/testenv"
+)
+
+// TestPythonClient runs the tests in shared/python/tests against one coordinator with users. With -soak, the notebook
+// of the manual has all its 200 rows. PYTEST_ADDOPTS selects tests, such as "-k sweep".
+func TestPythonClient(t *testing.T) {
+	testenv.Need(t, "git")
+	snakemake := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages") // of scripts/snakemake-install
+	t.Setenv("PYTHONPATH", testenv.RepositoryPath("shared/python/src")+":"+snakemake)
+	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
+		"'pytest requests astropy tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))")
+
+	codes, err := filepath.Abs("testdata/python")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newStandalone(t, "", "")
+	publish := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,
+		"definition", "publish", filepath.Join(codes, "kinds"))
+	if out, err := publish.CombinedOutput(); err != nil {
+		t.Fatalf("publish: %v\n%s", err, out)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, python, "-m", "pytest", "-q", "--tb=short", "--durations=5", "-p", "no:cacheprovider",
+		"-W", "error::consort.ConsortWarning", testenv.RepositoryPath("shared/python/tests"))
+	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
+		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
+		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+	if *soak {
+		cmd.Env = append(cmd.Env, "CONSORT_NOTEBOOK_ROWS=200")
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("pytest: %v\n%s", err, out)
+	}
+	t.Log(strings.TrimSpace(string(out)))
+}

@@ -1,0 +1,184 @@
+import concurrent.futures
+import datetime
+import inspect
+import math
+import pydoc
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+from conftest import MINUTES, SUNSPOTS
+
+import consort
+
+
+def test_chain(c):
+    job = c["periodogram"](series=SUNSPOTS, max_period=50)
+    fold = c["fold"](series=job["cleaned"], period=11.0)
+
+    assert len(fold["folded"].table()) == 309
+    assert fold.info["inputs"][0]["fromJob"] == job.id
+    table = job["periodogram"].table()
+    assert table["period"].unit == "yr" and table["period"].max() == 50
+    assert job.values["period"] == pytest.approx(11, abs=0.2) and job.units["period"] == "yr"
+    assert job["peak"].table()["period"][0] == job.values["period"]
+    assert len(job["cleaned"].table()) == 309
+    assert "best period" in job["result"].text()
+    assert job["summary"].url.endswith(f"{job.id}/results/summary/summary.txt")
+    assert job["plot"].save(".") == Path("periodogram.svg")
+    assert job["plot"].save("new/p.svg").read_bytes() == job["plot"].bytes()
+    assert c.job(job.url).id == c.job(job["plot"].url).id == job.id
+    with pytest.raises(KeyError, match="did you mean 'cleaned'"):
+        job["clean"]
+
+
+def test_chain_needs_no_wait(c, endless):
+    second = c["probe"](input=endless)
+    assert second.phase == "QUEUED" and endless.id in repr(second)
+    endless.abort()
+    with pytest.raises(consort.Failed, match=endless.id):
+        second.wait()
+
+
+def test_returned_values(c):
+    values = c["kinds"]().values
+    assert math.isnan(values.pop("chi2"))
+    assert values == {"flux": 2.5, "n": 9007199254740993, "good": True, "kind": "NaN", "none": None}
+
+
+def test_settings_and_resources(c):
+    settings = {"runid": "mine", "EXECUTIONDURATION": datetime.timedelta(minutes=5), "PRIORITY": -3}
+    info = c["probe"](resource_memory="32 MiB", settings=settings).info
+    got = info["runId"], info["runLimitSeconds"], info["priority"], info["resources"]["memoryBytes"]
+    assert got == ("mine", 300, -3, 32 << 20)
+    with pytest.warns(consort.ConsortWarning, match="run limit of") as caught:
+        c["probe"](settings={"EXECUTIONDURATION": 100_000})
+    assert caught[0].filename == __file__
+
+
+def test_failure_has_cause_and_log(c):
+    job = c["probe"](fail=True)
+    with pytest.raises(consort.Failed, match=r"(?s)ERROR.*end of its stderr:\n  probe: failed, as asked") as caught:
+        job["answer"].text()
+    assert (caught.value.job, caught.value.phase) == (job.id, "ERROR")
+    assert caught.value.cause == job.info["error"]["message"]
+    assert job.log("stderr") == "probe: failed, as asked\n"
+    assert job.results["answer"].text() == "done\n"
+    assert isinstance(job.exception(MINUTES), consort.Failed)
+
+
+def test_mistakes_are_named(c):
+    with pytest.raises(KeyError, match="did you mean 'periodogram'"):
+        c["periodogramm"]
+    code = c["periodogram"]
+    with pytest.raises(TypeError, match="did you mean 'max_period'"):
+        code(series=SUNSPOTS, maxperiod=3)
+    with pytest.raises(TypeError, match="max_period is given twice"):
+        code(max_period=3, params={"MAX_PERIOD": 4})
+    with pytest.raises(FileNotFoundError, match="series: .*nothing.csv"):
+        code(series="nothing.csv")
+    with pytest.raises(consort.Refused) as caught:
+        code(oversampling=1000)
+    assert caught.value.code == "invalid" and set(caught.value.errors) == {"oversampling", "series"}
+
+
+def test_signature_and_help(c):
+    code = c["fold"]
+    assert str(inspect.signature(code)).startswith("(*, series, period: float, epoch: float = None, bins: int = 10,")
+    assert {"period", "each"} <= set(inspect.signature(code.sweep).parameters)
+    text = pydoc.render_doc(code)
+    assert "bins : int, at least 2, at most 200, default 10" in text and "Time of phase 0" in text
+    assert "params={'lambda': ...} : double" in c["kinds"].__doc__
+
+
+def test_futures(c, endless):
+    jobs = [c["probe"](text=str(i), fail=i == 3) for i in range(5)]
+    called = threading.Event()
+    jobs[0].add_done_callback(lambda job: called.set())
+
+    ended = set(concurrent.futures.as_completed(jobs, MINUTES))
+    assert ended == set(jobs) and called.wait(MINUTES)
+    assert [job.exception() is None for job in jobs] == [True, True, True, False, True]
+    assert jobs[1].result()["answer"].text() == "done\n1\n" and not jobs[1].cancel()
+
+    assert concurrent.futures.wait([endless], 0).not_done == {endless}
+    with pytest.raises(concurrent.futures.TimeoutError, match="continues"):
+        endless.result(0.1)
+    assert endless.cancel() and endless.phase == "ABORTED"
+    assert concurrent.futures.wait([endless], MINUTES).done == {endless}
+    with pytest.raises(concurrent.futures.CancelledError):
+        endless.result()
+
+
+def test_future_of_a_deleted_job_ends(c):
+    job = c["probe"](seconds=3600)
+    consort.connect().job(job.id).delete()
+    assert isinstance(job.exception(MINUTES), consort.ConsortError)
+    with pytest.raises(consort.ConsortError):
+        job.result()
+
+
+def test_ctrl_c_ends_only_the_wait(proxy, endless):
+    is_waiting = threading.Event()
+    proxy.change = lambda answer: len(proxy.requests) >= 3 and is_waiting.set()  # account, job, and job again
+    program = f"""
+import signal, consort
+signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell makes programs in the background ignore it
+consort.connect({proxy.url!r}).job({endless.id!r}).wait()
+"""
+    with subprocess.Popen([sys.executable, "-c", program], stderr=subprocess.PIPE, text=True) as process:
+        assert is_waiting.wait(MINUTES)
+        process.send_signal(signal.SIGINT)
+        assert "KeyboardInterrupt" in process.communicate(timeout=MINUTES)[1]
+    assert endless.phase in ("QUEUED", "EXECUTING")
+
+
+def test_name_finds_the_job(c, name):
+    data = Path("data.txt")
+    data.write_text("one")
+    first = c["probe"](name=name, input=data, seconds=0)
+    assert first["answer"].text() == "done\none"
+
+    probe = consort.connect()["probe"]  # as in a new kernel
+    assert probe(name=name, input=data.absolute(), seconds=0.0).id == first.id
+    with pytest.raises(consort.Refused, match="text.*replace=True"):
+        probe(name=name, input=data, text="other")
+    with pytest.raises(consort.Refused, match="probe"):
+        c["kinds"](name=name, params={"name": None})
+    data.write_text("two")
+    with pytest.raises(consort.Refused, match="input.*replace=True"):
+        probe(name=name, input=data)
+    second = probe(name=name, input=data, replace=True)
+    assert second["answer"].text() == "done\ntwo"
+
+    second.delete()
+    assert probe(name=name, input=data)["answer"].text() == "done\ntwo"
+
+
+def test_named_chain_continues_after_a_failure(c, name):
+    def cell(**more):
+        first = c["probe"](name=name, seconds=3600)
+        return first, c["probe"](name=name + "-2", input=first["answer"], **more)
+
+    first, second = cell()
+    assert [job.id for job in cell()] == [first.id, second.id]
+    first.abort()
+    assert isinstance(second.exception(MINUTES), consort.Failed)
+
+    again, after = cell()
+    assert again.id != first.id and after.phase == "QUEUED"
+    assert after.info["inputs"][0]["fromJob"] == again.id
+    again.abort()
+
+
+def test_collection(c):
+    files = c["many"](n=3, size=7)["files"]
+    assert c["probe"](input=files["out/000002.dat"])["answer"].text() == "done\n000002\n"
+    assert list(files.files()) == [f"out/00000{i}.dat" for i in (1, 2, 3)]
+    assert files["out/000003.dat"].text() == "000003\n"
+    assert (files.save("here") / "out/000001.dat").read_text() == "000001\n"
+    with pytest.raises(consort.ConsortError, match="is a collection"):
+        files.bytes()

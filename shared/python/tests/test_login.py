@@ -1,0 +1,86 @@
+"""The login is that of the command line, in both directions."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import parse_qsl, urlsplit
+
+import pytest
+import requests
+from conftest import MINUTES, SERVER, TOKEN
+
+import consort
+
+LOGINS = Path("config/consort/logins.json")
+
+
+@pytest.fixture(autouse=True)
+def no_environment(monkeypatch):
+    for variable in ("CONSORT_SERVER", "CONSORT_TOKEN", "DISPLAY", "WAYLAND_DISPLAY"):
+        monkeypatch.delenv(variable, raising=False)
+
+
+def command_line(*arguments, typed=None):
+    argv = [os.environ["CONSORT_PROGRAM"], *arguments]
+    return subprocess.run(argv, input=typed, text=True, check=True, stdout=subprocess.PIPE).stdout
+
+
+def owner(client):
+    return client["probe"]().info["owner"]
+
+
+def test_uses_the_login_of_the_command_line():
+    command_line("login", SERVER, "--password", typed=f"alice\n{TOKEN}\n")
+    assert owner(consort.connect()) == "alice"
+    LOGINS.chmod(0o644)
+    with pytest.raises(consort.LoginError, match="chmod 600"):
+        consort.connect()
+
+
+def test_starts_a_login_when_the_saved_one_has_ended():
+    other = {"user": "ada", "token": "t"}
+    LOGINS.parent.mkdir(parents=True)
+    LOGINS.touch(0o600)
+    LOGINS.write_text(json.dumps({"servers": {SERVER: {"token": "ended"}, "https://other.example": other}}))
+
+    program = f"import consort; print(consort.connect({SERVER + '/'!r})['probe']().info['owner'])"
+    with subprocess.Popen(
+        [sys.executable, "-c", program], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as p:
+        try:
+            shown = "".join(p.stderr.readline() for _ in range(5))
+            page, code = re.search(r"(?s)(http\S+).*code: (\S+)", shown).groups()
+            browser = requests.Session()
+            browser.headers["Origin"] = SERVER
+            browser.post(SERVER + "/login", {"username": "alice", "password": TOKEN}).raise_for_status()
+            assert code in browser.get(page).text
+            browser.post(SERVER + "/login/program", dict(parse_qsl(urlsplit(page).query))).raise_for_status()
+            assert p.communicate(timeout=MINUTES)[0] == "alice\n"
+        finally:
+            p.kill()
+
+    assert "alice" in command_line("whoami")
+    assert json.loads(LOGINS.read_text())["servers"]["https://other.example"] == other
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_token_file(monkeypatch, tmp_path, encoding):
+    Path("token").touch(0o600)
+    Path("token").write_text(TOKEN + "\r\n", encoding)
+    Path("netrc").write_text("default login somebody password other\n")  # requests would prefer it
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    monkeypatch.setenv("CONSORT_TOKEN_FILE", "token")
+    assert "probe" in list(consort.connect(SERVER))
+
+
+def test_no_valid_token():
+    with pytest.raises(consort.LoginError):
+        consort.connect(SERVER, token="wrong")
+    with pytest.raises(consort.LoginError, match="copy it again"):
+        consort.connect(SERVER, token="two\nlines")
+    with pytest.raises(consort.LoginError):
+        consort.connect(SERVER, login=False)["probe"]()
+    assert not LOGINS.exists()

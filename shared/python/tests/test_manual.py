@@ -1,0 +1,117 @@
+"""Runs the notebook and the recipes of docs/python.md, and installs the package in both ways."""
+
+import os
+import random
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import nbclient
+import nbformat
+import requests
+from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, TOKEN, recipe
+
+ROWS = int(os.environ.get("CONSORT_NOTEBOOK_ROWS", "3"))  # the notebook has 200
+
+
+def run(*argv, **environment):
+    done = subprocess.run(argv, env={**os.environ, **environment}, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done
+
+
+def execute(notebook):
+    nbclient.NotebookClient(notebook, timeout=10 * MINUTES, startup_timeout=MINUTES, kernel_name="python3").execute()
+    return [cell.outputs for cell in notebook.cells if cell.cell_type == "code"]
+
+
+def test_notebook(c, tmp_path, monkeypatch):
+    """The kernel has no package consort: the notebook installs it from the server."""
+    text = (REPOSITORY / "docs/python.ipynb").read_text().replace("http://127.0.0.1:8080", SERVER)
+    assert text.count(":200") == 1
+    notebook = nbformat.reads(text.replace(":200", f":{ROWS}"), 4)
+    cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
+    assert len(cells[0].source.splitlines()) <= 5
+    assert cells[0].source.replace(f":{ROWS}", ":200") + "\n" == recipe("From nothing to a table")
+
+    shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
+    Path("packages").mkdir()
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "packages"))
+    monkeypatch.setenv("PIP_TARGET", str(tmp_path / "packages"))
+    monkeypatch.setenv("PIP_NO_DEPS", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", "")
+    cells[0].source = cells[0].source.replace(" astropy", "")  # the machine has it, and tests use no network
+    completions = """
+from IPython.core.completer import provisionalcompleter
+with provisionalcompleter():
+    for typed in ['c["per', 'job["cle', 'code(overs']:
+        print(*[found.text for found in get_ipython().Completer.completions(typed, len(typed))])
+"""
+    notebook.cells.append(nbformat.v4.new_code_cell(completions))
+    outputs = execute(notebook)
+
+    table = c.sweep("scan").table()
+    assert len(table) == ROWS and all(table["period"] > 0)
+    assert f"Table length={ROWS}" in outputs[0][-1].data["text/html"]
+    shown = "\n".join(output.get("data", {}).get("text/html", "") for cell in outputs[1:] for output in cell)
+    assert f'<progress value="{ROWS}" max="{ROWS}">' in shown
+    assert re.search(r"periodogram job j\w+</a> <b>COMPLETED</b>", shown), "the state of the job was not updated"
+    assert 'src="data:image/svg+xml;base64,' in shown
+    assert "".join(output.text for output in outputs[-1]).split() == ["periodogram", "cleaned", "oversampling="]
+
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "packages"))
+    again = cells[0].source.partition("\n")[2] + "['job'].tolist()"  # in a new kernel, without pip
+    [[found]] = execute(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(again)]))
+    assert re.findall(r"j\w+", found.data["text/plain"]) == list(table["job"])
+
+
+def test_install_from_git_and_use_with_requests_only(tmp_path):
+    shutil.copytree(REPOSITORY / "shared/python", "clone/shared/python")
+    for arguments in ("init -q", "add .", "-c user.name=test -c user.email=test@example.org commit -q -m all"):
+        run("git", "-C", "clone", *arguments.split())
+    source = f"git+file://{tmp_path}/clone#subdirectory=shared/python"
+    run(sys.executable, "-m", "pip", "install", "--no-build-isolation", "--no-deps", "--target", "packages", source)
+
+    files = {path.name for path in (REPOSITORY / "shared/python/src/consort").glob("*.*")}
+    assert {path.name for path in Path("packages/consort").glob("*.*")} == files
+    program = """
+import sys
+sys.modules.update(astropy=None, numpy=None, tqdm=None)  # importing them fails
+import consort
+sweep = consort.connect()["probe"].sweep(name="plain", each={"text": ["a"]})
+print(sweep.save("plain.csv").read_text(), sweep.job("a")["answer"].text())
+try:
+    sweep.table()
+except ImportError as error:
+    print(error)
+"""
+    out = run(sys.executable, "-c", program, PYTHONPATH="packages").stdout
+    assert "a,a,COMPLETED" in out and "done\na\n" in out and "pip install astropy" in out
+
+
+def test_wheel_needs_no_login():
+    command = requests.get(SERVER + "/python").text
+    assert command.strip() in recipe("From nothing to a table")
+    other = requests.get(SERVER + "/python/consort_client-0.1-py3-none-any.whl")
+    assert other.status_code == 404 and command.strip() in other.text
+
+
+def test_pyvo():
+    shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
+    done = run(sys.executable, "-c", recipe("pyvo"), CONSORT_TOKEN=TOKEN)
+    assert "frequency" in done.stdout and done.stderr == ""
+
+
+def test_snakemake(c):
+    Path("Snakefile").write_text(recipe("Snakemake"))
+    Path("data").mkdir()
+    shutil.copy(SUNSPOTS, "data")
+    noise = random.Random(1)
+    Path("data/noise.csv").write_text("time,flux\n" + "".join(f"{t},{noise.random()}\n" for t in range(100)))
+
+    run(sys.executable, "-m", "snakemake", "--cores", "2")
+    assert sorted(path.name for path in Path("out").iterdir()) == ["noise.json", "sunspots.json", "sunspots.svg"]
+    assert "<svg" in Path("out/sunspots.svg").read_text()
+    assert [c.sweep(f"sunspots-{n}").phase for n in (1, 2, 4)] == ["COMPLETED"] * 3, "the loop has not repeated"

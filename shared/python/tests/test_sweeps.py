@@ -1,0 +1,83 @@
+import concurrent.futures
+from pathlib import Path
+
+import astropy.units as u
+import pytest
+from astropy.table import MaskedColumn, Table
+from conftest import MINUTES, SUNSPOTS
+
+import consort
+
+
+def test_table_and_second_run(c, name):
+    def cell(client, values, **more):
+        return client["periodogram"].sweep(name=name, series=SUNSPOTS, each={"oversampling": values}, **more)
+
+    sweep = cell(c, range(1, 3))
+    first = sweep.table()
+    assert list(first["oversampling"]) == [1, 2] and first["period"].unit == u.yr
+    assert sweep.job("2").values["period"] == first["period"][1]
+
+    assert list(cell(consort.connect(), "1..3").table()["job"][:2]) == list(first["job"])
+    assert len(sweep.table()) == 3 and len(c.sweep(name).table("oversampling>2")) == 1
+    with pytest.raises(consort.Refused, match="max_period.*replace=True"):
+        cell(c, "1..3", max_period=50)
+
+    assert list(sweep["peak"].table()["row"]) == ["1", "2", "3"]
+    assert sweep["result"].save("out")["3"] == Path("out/3/summary.txt")
+    assert "best period" in Path("out/3/summary.txt").read_text()
+    assert len(Table.read(sweep.save("scan.fits"))) == 3
+
+
+def test_files_rows_and_chains(c, name):
+    for night in "ab":
+        Path(f"{night}.txt").write_text(night)
+    probe = c["probe"]
+    first = probe.sweep(name=name, each={"input": sorted(Path().glob("*.txt"))})
+    second = probe.sweep(name=name + "-2", each={"input": first["answer"]})
+    gathered = c["kinds"](any=second["answer"])
+    assert [file.text() for file in gathered["copy"].files().values()] == ["done\ndone\na", "done\ndone\nb"]
+
+    seconds = MaskedColumn([1, 0], mask=[False, True], unit="ms")
+    rows = Table({"row": ["M 31", "M 33"], "text": [b"x,y", b"z"], "seconds": seconds, "input": ["a.txt", "b.txt"]})
+    by_table = probe.sweep(name=name + "-3", rows=rows)
+    assert concurrent.futures.wait([by_table], MINUTES).done == {by_table}
+    assert by_table.job("M 31")["answer"].text() == "done\nx,y\na"
+    assert [row["cells"].get("seconds") for row in by_table.rows()][0] == "0.001"
+
+    in_memory = probe.sweep(name=name + "-4", rows=[{"input": b"1"}, {"input": b"2", "text": "t"}])
+    assert [path.read_text() for path in in_memory["answer"].save("out").values()] == ["done\n1", "done\nt\n2"]
+
+
+def test_failed_rows(c, name):
+    sweep = c["probe"].sweep(name=name, each={"fail": [False, True]})
+    with pytest.raises(consort.Failed, match=r"(?s)1 of 2 completed, 1 failed.*row true.*probe: failed, as asked"):
+        sweep.table()
+    assert list(sweep.table(partial=True)["phase"]) == ["COMPLETED", "ERROR"]
+    with pytest.warns(consort.ConsortWarning, match="missing .* such as true"):
+        assert list(sweep["answer"].partial().save("out")) == ["false"]
+    sweep.delete()
+    with pytest.raises(consort.Refused):
+        c.sweep(name)
+
+
+def test_cancel(c, name):
+    sweep = c["probe"].sweep(name=name, each={"seconds": [60, 59] * u.min})
+    assert sweep.cancel() and sweep.info["counts"]["aborted"] == 2
+
+
+@pytest.mark.parametrize(
+    "given, error, message",
+    [
+        ({"each": {"seconds": 3}}, TypeError, "must be a list"),
+        ({"each": {"input": "*.fits"}}, TypeError, "glob"),
+        ({"each": {"seconds": []}}, ValueError, "no values"),
+        ({"each": {"seconds": [1, -1]}}, consort.Refused, "seconds"),
+        ({"rows": {"text": ["a"], "seconds": [1, 2]}}, ValueError, "different lengths"),
+        ({"rows": "rows.csv"}, TypeError, "must be a table"),
+        ({}, consort.Refused, "nothing varies"),
+    ],
+)
+def test_refused(c, name, given, error, message):
+    with pytest.raises(error, match=message):
+        c["probe"].sweep(name=name, **given)
