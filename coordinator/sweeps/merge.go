@@ -19,6 +19,7 @@ type merger struct {
 	definition  *definition.Definition // of asked
 	generation  uint64                 // of next
 	hasOwnNames bool                   // the user has named the rows
+	retried     retriedSources
 
 	next    *plan
 	change  userapi.SweepChange
@@ -234,7 +235,7 @@ func (m *merger) same(name string, a, b []item) bool {
 	if p := m.definition.Parameter(name); p != nil {
 		return p.Same(itemTexts(a), itemTexts(b))
 	}
-	return sameItems(a, b)
+	return slices.EqualFunc(a, b, func(before, now item) bool { return before.same(now) || m.retried.isSame(before, now) })
 }
 
 func (m *merger) differIn(name string, r *planRow, had, now []item) {

@@ -27,7 +27,7 @@ def test_chain(c):
     assert job["peak"].table()["period"][0] == job.values["period"]
     assert len(job["cleaned"].table()) == 309
     assert "best period" in job["result"].text()
-    assert job["summary"].url.endswith(f"{job.id}/results/summary/summary.txt")
+    assert job["summary"].url.endswith(f"{job.id}/results/summary")
     assert job["plot"].save(".") == Path("periodogram.svg")
     assert job["plot"].save("new/p.svg").read_bytes() == job["plot"].bytes()
     assert c.job(job.url).id == c.job(job["plot"].url).id == job.id
@@ -159,9 +159,9 @@ def test_name_finds_the_job(c, name):
 
 
 def test_named_chain_continues_after_a_failure(c, name):
-    def cell(**more):
+    def cell():
         first = c["probe"](name=name, seconds=3600)
-        return first, c["probe"](name=name + "-2", input=first["answer"], **more)
+        return first, c["probe"](name=name + "-2", input=first["answer"])
 
     first, second = cell()
     assert [job.id for job in cell()] == [first.id, second.id]
@@ -171,7 +171,17 @@ def test_named_chain_continues_after_a_failure(c, name):
     again, after = cell()
     assert again.id != first.id and after.phase == "QUEUED"
     assert after.info["inputs"][0]["fromJob"] == again.id
+    assert [job.id for job in cell()] == [again.id, after.id]
     again.abort()
+
+
+def test_named_chain_does_not_keep_a_result_of_other_values(c, name):
+    first = c["probe"](name=name, text="old").wait()
+    assert "old" in c["probe"](name=name + "-2", input=first)["answer"].text()
+    changed = c["probe"](name=name, text="new", replace=True)
+    with pytest.raises(consort.Refused, match="replace=True"):
+        c["probe"](name=name + "-2", input=changed)
+    assert "new" in c["probe"](name=name + "-2", input=changed, replace=True)["answer"].text()
 
 
 def test_collection(c):

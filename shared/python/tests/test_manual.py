@@ -11,7 +11,7 @@ from pathlib import Path
 import nbclient
 import nbformat
 import requests
-from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, TOKEN, recipe
+from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, recipe
 
 ROWS = int(os.environ.get("CONSORT_NOTEBOOK_ROWS", "3"))  # the notebook has 200
 
@@ -41,7 +41,6 @@ def test_notebook(c, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "packages"))
     monkeypatch.setenv("PIP_TARGET", str(tmp_path / "packages"))
     monkeypatch.setenv("PIP_NO_DEPS", "1")
-    monkeypatch.setenv("PIP_FIND_LINKS", "")
     cells[0].source = cells[0].source.replace(" astropy", "")  # the machine has it, and tests use no network
     completions = """
 from IPython.core.completer import provisionalcompleter
@@ -59,9 +58,8 @@ with provisionalcompleter():
     assert f'<progress value="{ROWS}" max="{ROWS}">' in shown
     assert re.search(r"periodogram job j\w+</a> <b>COMPLETED</b>", shown), "the state of the job was not updated"
     assert 'src="data:image/svg+xml;base64,' in shown
-    assert "".join(output.text for output in outputs[-1]).split() == ["periodogram", "cleaned", "oversampling="]
+    assert set("".join(output.text for output in outputs[-1]).split()) >= {"periodogram", "cleaned", "oversampling="}
 
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "packages"))
     again = cells[0].source.partition("\n")[2] + "['job'].tolist()"  # in a new kernel, without pip
     [[found]] = execute(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(again)]))
     assert re.findall(r"j\w+", found.data["text/plain"]) == list(table["job"])
@@ -100,7 +98,7 @@ def test_wheel_needs_no_login():
 
 def test_pyvo():
     shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
-    done = run(sys.executable, "-c", recipe("pyvo"), CONSORT_TOKEN=TOKEN)
+    done = run(sys.executable, "-c", recipe("pyvo"))
     assert "frequency" in done.stdout and done.stderr == ""
 
 

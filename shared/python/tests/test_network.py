@@ -1,5 +1,6 @@
 """Lost answers, failed nodes and damaged downloads. A proxy in front of the real coordinator causes them."""
 
+import concurrent.futures
 import json
 from pathlib import Path
 
@@ -12,7 +13,8 @@ from consort import _download, _nodes
 
 
 def jobs_with_label(label):
-    return requests.get(SERVER + "/api/v1/jobs", {"label": label}, auth=("alice", TOKEN)).json()["jobs"]
+    headers = {"Authorization": "Bearer " + TOKEN}
+    return requests.get(SERVER + "/api/v1/jobs", {"label": label}, headers=headers).json()["jobs"]
 
 
 def test_lost_answers_give_one_job(proxy, name):
@@ -55,12 +57,14 @@ def test_token_stays_as_safe(node, server, want):
 
 def test_wait_outlasts_an_outage(proxy, endless):
     job = consort.connect(proxy.url, retry_for=0).job(endless.id)
-    outage = [503] * 3
-    proxy.change = lambda answer: outage and setattr(answer, "status", outage.pop())
+    proxy.change = lambda answer: setattr(answer, "status", 503)
     endless.abort()
-    job._settle(None)  # so that only the wait sends requests
-    job._wait_for_end()
-    assert not outage and job._info["phase"] == "ABORTED"
+    with pytest.raises(concurrent.futures.TimeoutError, match="503.*trying again"):
+        job.wait(1.5)
+    assert not job.done()
+    proxy.change = lambda answer: None
+    with pytest.raises(consort.Failed, match="ABORTED"):
+        job.wait()
 
 
 def test_no_server(proxy):

@@ -72,7 +72,8 @@ class Job(Task):
     def _has_completed(self) -> bool:
         attempts, phase = self._info["attempts"], self._info["phase"]
         had_completed = self._info.get("reusedFrom") or attempts and attempts[-1]["state"] == "committed"
-        return bool(phase == "COMPLETED" or phase == "ARCHIVED" and had_completed and not self._info.get("error"))
+        had_failed = self._info.get("error") or self._info.get("incomplete")
+        return bool(phase == "COMPLETED" or phase == "ARCHIVED" and had_completed and not had_failed)
 
     def _cause(self) -> str:
         return str(self._info.get("error", {}).get("message") or self._info.get("reason", ""))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from typing import Any, Union
@@ -18,7 +19,7 @@ from ._sweep import Sweep, SweepResult
 Item = Union[str, Upload]
 
 _REFERENCE = re.compile(r"\s*(consort:|sweep:|[a-z][a-z0-9+.-]+://)", re.IGNORECASE)
-_RESOURCE_UNITS = {"memory": "byte", "scratch": "byte"}
+_SIZES = ("resource_memory", "resource_scratch")
 _SETTING_UNITS = {"EXECUTIONDURATION": "s"}
 
 
@@ -30,7 +31,7 @@ class Fields:
         self.inputs: list[Json] = definition["inputs"] or []
         self.parameters: list[Json] = definition["parameters"] or []
         self.resources: list[Json] = [
-            {**limits, "name": "resource_" + key, "type": "long", "unit": _RESOURCE_UNITS.get(key)}
+            {**limits, "name": "resource_" + key, "type": "size" if "resource_" + key in _SIZES else "int"}
             for key, limits in definition["resources"].items()
             if isinstance(limits, dict)
         ]
@@ -102,6 +103,8 @@ def _cell(spec: Json, value: object) -> Item:
 
 
 def _items(spec: Json, value: Any) -> list[Item]:
+    if spec["name"] in _SIZES and is_a(value, "astropy.units.Quantity"):
+        return [f"{math.ceil(float(text))} B" for text in _values.texts({**spec, "unit": "byte"}, value)]
     if "from" not in spec:
         return list(_values.texts(spec, value))
     if isinstance(value, (Job, Sweep)):

@@ -11,7 +11,7 @@ from ._http import Connection, path
 from ._task import Task
 
 _FEW = 3  # up to this many jobs are read one by one
-_LONGEST_PAUSE = 10  # seconds
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 10  # seconds
 
 
 class Watcher:
@@ -28,20 +28,27 @@ class Watcher:
         if task.done():
             return
         with self._lock:
+            self._last_change = time.monotonic()
             if not self._tasks:
                 threading.Thread(target=self._run, name="consort", daemon=True).start()
             self._tasks.append(task)
-            self._last_change = time.monotonic()
 
     def _run(self) -> None:
         while True:
-            time.sleep(min(_LONGEST_PAUSE, 0.5 + max(0, time.monotonic() - self._last_change) / 10))
+            self._pause()
             with self._lock:
                 tasks = self._tasks = [task for task in self._tasks if not task.done()]
                 if not tasks:
                     return
             with contextlib.suppress(Unreachable):  # jobs continue during an outage
                 self._read(list(tasks))
+
+    def _pause(self) -> None:
+        """Wait for a tenth of the time in which nothing has happened. A new task shortens the pause."""
+        began = time.monotonic()
+        time.sleep(_SHORTEST_PAUSE)
+        while time.monotonic() - began < min(_LONGEST_PAUSE, (began - self._last_change) / 10):
+            time.sleep(_SHORTEST_PAUSE)
 
     def _read(self, tasks: list[Task]) -> None:
         phases = self._active_phases([task for task in tasks if task._kind == "jobs"])
