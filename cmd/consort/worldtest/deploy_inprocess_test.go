@@ -109,7 +109,7 @@ func writePolicy(t testing.TB, path string, p *policy.Policy) {
 func allowAll() *policy.Policy {
 	p := &policy.Policy{Format: policy.Format}
 	for _, name := range []string{
-		"periodogram", "fold", "probe", "many", "work", "tree", "flaky", "secret", "gpu", "mpi", "files",
+		"periodogram", "fold", "probe", "many", "work", "tree", "flaky", "secret", "gpu", "mpi", "files", "kinds",
 	} {
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,21 +20,17 @@ func TestPythonClient(t *testing.T) {
 	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
 		"'pytest requests astropy tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))")
 
-	codes, err := filepath.Abs("testdata/python")
-	if err != nil {
-		t.Fatal(err)
-	}
 	s := newStandalone(t, "", "")
 	publish := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,
-		"definition", "publish", filepath.Join(codes, "kinds"))
+		"definition", "publish", "testdata/python/kinds")
 	if out, err := publish.CombinedOutput(); err != nil {
 		t.Fatalf("publish: %v\n%s", err, out)
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, python, "-m", "pytest", "-q", "--tb=short", "--durations=5", "-p", "no:cacheprovider",
-		"-W", "error::consort.ConsortWarning", testenv.RepositoryPath("shared/python/tests"))
+	cmd := exec.CommandContext(ctx, python, "-m", "pytest", "-q", "--tb=short", "--durations=5", "--maxfail=3",
+		"-p", "no:cacheprovider", "-W", "error::consort.ConsortWarning", testenv.RepositoryPath("shared/python/tests"))
 	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
 		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
 		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")

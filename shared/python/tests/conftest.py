@@ -4,6 +4,7 @@ import http.client
 import http.server
 import os
 import re
+import signal
 import threading
 import uuid
 from pathlib import Path
@@ -23,6 +24,15 @@ MINUTES = 180  # seconds for what must happen soon, also on a busy machine
 def own_folders(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture(autouse=True)
+def deadline():
+    """Fail a test that waits forever, at the line where it waits."""
+    signal.signal(signal.SIGALRM, lambda *_: pytest.fail("the test has not ended in time"))
+    signal.alarm(4 * MINUTES)
+    yield
+    signal.alarm(0)
 
 
 @pytest.fixture

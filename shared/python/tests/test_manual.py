@@ -23,7 +23,7 @@ def run(*argv, **environment):
 
 
 def execute(notebook):
-    nbclient.NotebookClient(notebook, timeout=10 * MINUTES, startup_timeout=MINUTES, kernel_name="python3").execute()
+    nbclient.NotebookClient(notebook, timeout=None, startup_timeout=MINUTES, kernel_name="python3").execute()
     return [cell.outputs for cell in notebook.cells if cell.cell_type == "code"]
 
 
