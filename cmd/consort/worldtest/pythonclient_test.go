@@ -18,7 +18,7 @@ func TestPythonClient(t *testing.T) {
 	snakemake := testenv.RepositoryPath(".cache/snakemake/usr/lib/python3/dist-packages") // of scripts/snakemake-install
 	t.Setenv("PYTHONPATH", testenv.RepositoryPath("shared/python/src")+":"+snakemake)
 	needPython(t, "importlib.util as u; assert all(map(u.find_spec, "+
-		"'pytest requests astropy tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))")
+		"'pytest requests astropy pandas tqdm pyvo nbclient ipykernel pip setuptools wheel snakemake'.split()))")
 
 	s := newStandalone(t, "", "")
 	publish := exec.CommandContext(t.Context(), s.programs.Consort, "--server", s.url, "--token", operatorToken,

@@ -122,8 +122,14 @@ def test_future_of_a_deleted_job_ends(c):
 
 
 def test_ctrl_c_ends_only_the_wait(proxy, endless):
-    is_waiting = threading.Event()
-    proxy.change = lambda answer: len(proxy.requests) >= 3 and is_waiting.set()  # account, job, and job again
+    is_waiting, was_sent = threading.Event(), threading.Event()
+
+    def hold(answer):
+        if len(proxy.requests) >= 3:  # after the account and the job
+            is_waiting.set()
+            was_sent.wait(MINUTES)
+
+    proxy.change = hold
     program = f"""
 import signal, consort
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell makes programs in the background ignore it
@@ -132,6 +138,7 @@ consort.connect({proxy.url!r}).job({endless.id!r}).wait()
     with subprocess.Popen([sys.executable, "-c", program], stderr=subprocess.PIPE, text=True) as process:
         assert is_waiting.wait(MINUTES)
         process.send_signal(signal.SIGINT)
+        was_sent.set()
         assert "KeyboardInterrupt" in process.communicate(timeout=MINUTES)[1]
     assert endless.phase in ("QUEUED", "EXECUTING")
 

@@ -55,7 +55,7 @@ def test_starts_a_login_when_the_saved_one_has_ended():
             page, code = re.search(r"(?s)(http\S+).*code: (\S+)", shown).groups()
             browser = requests.Session()
             browser.headers["Origin"] = SERVER
-            browser.post(SERVER + "/login", {"username": "alice", "password": TOKEN}).raise_for_status()
+            browser.post(SERVER + "/login", {"token": TOKEN}).raise_for_status()
             assert code in browser.get(page).text
             browser.post(SERVER + "/login/program", dict(parse_qsl(urlsplit(page).query))).raise_for_status()
             assert p.communicate(timeout=MINUTES)[0] == "alice\n"

@@ -12,6 +12,7 @@ import nbclient
 import nbformat
 import requests
 from conftest import MINUTES, REPOSITORY, SERVER, SUNSPOTS, recipe
+from traitlets.config import Config
 
 ROWS = int(os.environ.get("CONSORT_NOTEBOOK_ROWS", "3"))  # the notebook has 200
 
@@ -23,8 +24,14 @@ def run(*argv, **environment):
 
 
 def execute(notebook):
-    nbclient.NotebookClient(notebook, timeout=None, startup_timeout=MINUTES, kernel_name="python3").execute()
+    config = Config(KernelManager={"transport": "ipc", "ip": "kernel"})  # other tests could take its free ports
+    nbclient.NotebookClient(notebook, config=config, startup_timeout=MINUTES, iopub_timeout=MINUTES).execute()
     return [cell.outputs for cell in notebook.cells if cell.cell_type == "code"]
+
+
+def result(outputs):
+    [found] = [output.data for output in outputs if output.output_type == "execute_result"]
+    return found
 
 
 def test_notebook(c, tmp_path, monkeypatch):
@@ -53,7 +60,7 @@ with provisionalcompleter():
 
     table = c.sweep("scan").table()
     assert len(table) == ROWS and all(table["period"] > 0)
-    assert f"Table length={ROWS}" in outputs[0][-1].data["text/html"]
+    assert f"Table length={ROWS}" in result(outputs[0])["text/html"]
     shown = "\n".join(output.get("data", {}).get("text/html", "") for cell in outputs[1:] for output in cell)
     assert f'<progress value="{ROWS}" max="{ROWS}">' in shown
     assert re.search(r"periodogram job j\w+</a> <b>COMPLETED</b>", shown), "the state of the job was not updated"
@@ -61,8 +68,8 @@ with provisionalcompleter():
     assert set("".join(output.text for output in outputs[-1]).split()) >= {"periodogram", "cleaned", "oversampling="}
 
     again = cells[0].source.partition("\n")[2] + "['job'].tolist()"  # in a new kernel, without pip
-    [[found]] = execute(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(again)]))
-    assert re.findall(r"j\w+", found.data["text/plain"]) == list(table["job"])
+    [found] = execute(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(again)]))
+    assert re.findall(r"j\w+", result(found)["text/plain"]) == list(table["job"])
 
 
 def test_install_from_git_and_use_with_requests_only(tmp_path):

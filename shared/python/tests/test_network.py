@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import requests
-from conftest import SERVER, TOKEN
+from conftest import MINUTES, SERVER, TOKEN
 
 import consort
 from consort import _download, _nodes
@@ -26,12 +26,13 @@ def test_lost_answers_give_one_job(proxy, name):
     assert [listed["id"] for listed in jobs_with_label(name)] == [job.id]
 
 
-def test_change_to_another_node(new_proxy):
+def test_change_to_another_node(new_proxy, monkeypatch):
+    monkeypatch.setattr(_nodes, "_PROBE_SECONDS", MINUTES)
     first, second, foreign = new_proxy(), new_proxy(), new_proxy()
     first.change = lambda answer: answer.answer_headers.add_header("Consort-Nodes", f"{second.url} {foreign.url}")
     foreign.change = lambda answer: answer.answer_headers.replace_header("Consort-Cluster", "other")
     job = consort.connect(first.url)["probe"](text="x")
-    first.stop()
+    first.change = lambda answer: setattr(answer, "status", None)
 
     assert job["answer"].text() == "done\nx\n"
     assert consort.connect(first.url).job(job.id).phase == "COMPLETED"  # a new client finds the nodes in their file

@@ -2,6 +2,7 @@ import concurrent.futures
 from pathlib import Path
 
 import astropy.units as u
+import pandas
 import pytest
 from astropy.table import MaskedColumn, Table
 from conftest import MINUTES, SUNSPOTS
@@ -47,6 +48,15 @@ def test_files_rows_and_chains(c, name):
 
     in_memory = probe.sweep(name=name + "-4", rows=[{"input": b"1"}, {"input": b"2", "text": "t"}])
     assert [path.read_text() for path in in_memory["answer"].save("out").values()] == ["done\n1", "done\nt\n2"]
+
+
+def test_pandas(c, name):
+    frame = pandas.DataFrame({"time": [1.5, 2.5], "n": [1, 2]})
+    rows = pandas.DataFrame({"text": ["a", None], "seconds": [None, 0.0]})
+    sweep = c["probe"].sweep(name=name, input=frame, rows=rows)
+    first, second = (path.read_text() for path in sweep["answer"].save("out").values())
+    assert first.startswith("done\na\n# %ECSV") and second.startswith("done\n# %ECSV")
+    assert second.endswith("time n\n1.5 1\n2.5 2\n")
 
 
 def test_failed_rows(c, name):

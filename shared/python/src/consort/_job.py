@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 from typing import Any
 
 from ._errors import ConsortError, Failed, printable
@@ -43,6 +44,11 @@ class Job(Task):
     def log(self, stream: str = "stdout") -> str:
         """Return what the code has written so far to "stdout" or "stderr"."""
         return self._log(stream, 0)
+
+    @functools.cached_property
+    def _members(self) -> dict[str, dict[str, Json]]:
+        """The files of the collections that were listed, by result and path."""
+        return {}
 
     def _log(self, stream: str, offset: int) -> str:
         data = bytearray()

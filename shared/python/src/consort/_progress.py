@@ -47,8 +47,8 @@ class Output:
     def _forms(status: Status) -> dict[str, str]:
         return {"text/plain": str(status), "text/html": status.html()}
 
-    def show(self, status: Status) -> None:
-        if status != self._shown:
+    def show(self, status: Status, again: bool = False) -> None:
+        if again or status != self._shown:
             self._shown = status
             self._handle.update(self._forms(status), raw=True)
 

@@ -65,10 +65,7 @@ class Result:
 
     def files(self) -> dict[str, Result]:
         """Return the files of a collection by their paths."""
-        if not self._file().get("collection"):
-            raise ConsortError(f"{self.reference} is one file, not a collection")
-        pages = self.job._connection.pages(path("jobs", self.job.id, "results", self.name, "members"))
-        return {m["path"]: Result(self.job, self.name, m, m["path"]) for page in pages for m in page["members"]}
+        return {member: Result(self.job, self.name, file, member) for member, file in self._members().items()}
 
     def __getitem__(self, member: str) -> Result:
         """Return one file of a collection, without waiting for it."""
@@ -88,12 +85,20 @@ class Result:
         data = base64.b64encode(Result(self.job, self.name, file).bytes()).decode()
         return f'<img alt="{html.escape(self.name)}" src="data:{kind};base64,{data}">'
 
+    def _members(self) -> dict[str, Json]:
+        if not self._file().get("collection"):
+            raise ConsortError(f"{self.reference} is one file, not a collection")
+        if self.name not in self.job._members:
+            pages = self.job._connection.pages(path("jobs", self.job.id, "results", self.name, "members"))
+            self.job._members[self.name] = {file["path"]: file for page in pages for file in page["members"]}
+        return self.job._members[self.name]
+
     def _file(self) -> Json:
         if self._known is None and self._member:
-            files = Result(self.job, self.name).files()
+            files = Result(self.job, self.name)._members()
             if self._member not in files:
                 raise ConsortError(f"{self.name} has no file {self._member!r}; {suggestion(self._member, files)}")
-            self._known = files[self._member]._known
+            self._known = files[self._member]
         if self._known is None:
             info = self.job.wait()._info
             if info["phase"] == "ARCHIVED":

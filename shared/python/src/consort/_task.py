@@ -36,7 +36,7 @@ class Task(concurrent.futures.Future[Any]):
         self._client, self._connection, self._info = client, client._connection, info
         self._outputs: list[Output] = []
         self._lock = threading.RLock()
-        self._is_settled = self._is_cancelled = self._has_warned = False
+        self._is_settled = self._is_cancelled = self._has_shown_end = False
         self.id: str = info["id"]
 
     @property
@@ -171,8 +171,10 @@ class Task(concurrent.futures.Future[Any]):
         if not self._has_completed():  # a held job, or a sweep that has failed, may be running again
             with contextlib.closing(Progress(unit="row")) as progress:
                 self._poll(progress, math.inf if timeout is None else time.monotonic() + timeout)
-        if not self._has_warned:
-            self._has_warned = True
+        if not self._has_shown_end:
+            self._has_shown_end = True
+            for output in self._outputs:  # programs that execute notebooks drop what arrives between two cells
+                output.show(self._status(), again=True)
             warn(f"{self._status().title}: {note}" for note in self._info.get("notes", []))
 
     def _poll(self, progress: Progress, deadline: float) -> None:
