@@ -62,7 +62,7 @@ def test_starts_a_login_when_the_saved_one_has_ended():
         finally:
             p.kill()
 
-    assert "alice" in command_line("whoami")
+    assert "probe" in command_line("job", "ls")
     assert json.loads(LOGINS.read_text())["servers"]["https://other.example"] == other
 
 

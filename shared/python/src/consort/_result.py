@@ -47,10 +47,10 @@ class Result:
     def text(self, encoding: str = "utf-8-sig") -> str:
         return self.bytes().decode(encoding)
 
-    def table(self) -> Any:
-        """Return an astropy.table.Table from VOTable, FITS, ECSV, CSV or text with columns."""
+    def table(self, **options: Any) -> Any:
+        """Return an astropy.table.Table from VOTable, FITS, ECSV, CSV or text. Options go to Table.read."""
         _tables.table_class()  # before the wait
-        return _tables.read(self.bytes(), self.reference)
+        return _tables.read(self.bytes(), self.reference, **options)
 
     def save(self, path: str | os.PathLike[str] = ".") -> Path:
         """Write it to a path, or into a folder that exists or ends with "/". Return where it is.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import io
+import re
 from typing import Any
 
 from ._errors import ConsortError, warn
@@ -18,6 +19,7 @@ _FORMATS = [
     ("ascii.csv", ".csv", ("csv",)),
     ("ascii.tab", ".tsv", ("tsv", "tab-separated")),
 ]
+_NUMBER = re.compile(r"\s*[-+]?\.?\d[\d.,]*([eEdD][-+]?\d+)?\s*")
 
 
 def is_table(value: object) -> bool:
@@ -33,25 +35,36 @@ def table_class() -> Any:
     return module.Table
 
 
-def read(data: bytes, name: str) -> Any:
+def read(data: bytes, name: str, **options: Any) -> Any:
     """Read a table. Its first bytes give the format, because codes declare many tables as plain text."""
     try:
-        return _read(gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data)
-    except (ValueError, OSError) as error:
-        reason = str(error).strip().partition("\n")[0]
+        source, found = _detect(gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data, options)
+        return table_class().read(source, **(options if "format" in options else {**found, **options}))
+    except (ValueError, OSError, IndexError) as error:
+        reason = str(error).strip().partition("\n")[0] if data.strip() else "it is empty"
         raise ConsortError(
-            f"astropy cannot read {name} as a table ({reason}); use text(), bytes() or save()"
+            f"cannot read {name} as a table: {reason}. Give options of Table.read, or use save()"
         ) from error
 
 
-def _read(data: bytes) -> Any:
-    table = table_class()
+def _detect(data: bytes, options: Json) -> tuple[Any, Json]:
+    """Return what Table.read takes as a file, and the options for it."""
     if data.startswith(b"SIMPLE  ="):
-        return table.read(io.BytesIO(data), format="fits")
+        return io.BytesIO(data), {"format": "fits"}
     if data.lstrip(b"\xef\xbb\xbf \r\n").startswith(b"<"):
-        return table.read(io.BytesIO(data), format="votable")
-    lines = data.decode("utf-8-sig").replace("\r\n", "\n").split("\n")
-    return table.read(lines, format="ascii.ecsv" if lines[0].startswith("# %ECSV") else "ascii")
+        return io.BytesIO(data), {"format": "votable"}
+    if not options.get("format", "ascii").startswith(("ascii", "csv")):
+        return io.BytesIO(data), {}
+
+    lines = re.split(r"\r\n?|\n", data.decode(options.get("encoding", "utf-8-sig")))
+    if lines[0].startswith("# %ECSV"):
+        return lines, {"format": "ascii.ecsv"}
+    first = next((line for line in lines if line.strip() and not line.lstrip().startswith("#")), "")
+    delimiter = max(",;\t", key=first.count)
+    has_header = not any(_NUMBER.fullmatch(cell) for cell in first.split(delimiter))
+    if delimiter not in first or not has_header and delimiter != ";":  # astropy finds names in comments, too
+        return lines, {"format": "ascii"}
+    return lines, {"format": "ascii.basic" if has_header else "ascii.no_header", "delimiter": delimiter, "guess": False}
 
 
 def write(spec: Json, table: Any) -> tuple[bytes, str]:

@@ -1,0 +1,37 @@
+"""Results as tables, in the ways in which codes write text."""
+
+import gzip
+
+import pytest
+
+import consort
+from consort import _tables
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"time,flux\n1.5,2\n3,\n",
+        b"\xef\xbb\xbftime;flux\r\n1.5;2\r\n3;\r\n",
+        b'# a comment; or two\n\n"time", "flux"\n1.5, 2\n3,\n',
+        b"time\tflux\n1.5\t2\n3\t4\n",
+        b"time,flux,\n1.5,2,\n3,4,\n",
+        b"# time flux\n1.5 2\n3 4\n",
+        b"#   1 time  Time\n#   2 flux  Flux\n 1.5 2\n 3 4\n",
+        gzip.compress(b"time flux\n1.5 2\n3 4", mtime=0),
+    ],
+)
+def test_text(data):
+    table = _tables.read(data, "it")
+    assert list(table["time"]) == [1.5, 3] and table["flux"][0] == 2
+
+
+def test_without_header():
+    assert list(_tables.read(b"1.5,2\n3,4\n", "it", names=["a", "b"])["a"]) == [1.5, 3]
+    assert list(_tables.read(b"1.5;2\n3;4\n", "it")["col2"]) == [2, 4]
+
+
+@pytest.mark.parametrize("data", [b"", b"\x89PNG\r\n", b"a,b\n1,2,3\n", b"<svg></svg>"])
+def test_no_table(data):
+    with pytest.raises(consort.ConsortError, match="cannot read it as a table"):
+        _tables.read(data, "it")
