@@ -89,7 +89,7 @@ def _columns(table: Any) -> dict[str, list[Any]]:
         table = table.columns
     if isinstance(table, Mapping) and all(map(_values.is_sequence, table.values())):
         return {name: _values.elements(column) for name, column in table.items()}
-    lines = list(table) if _values.is_sequence(table) else [None]
+    lines: list[Any] = list(table) if _values.is_sequence(table) else [None]
     if all(isinstance(line, Mapping) for line in lines):
         return {name: [line.get(name) for line in lines] for name in {name: None for line in lines for name in line}}
     raise TypeError("rows must be a table, a dictionary of columns or a list of dictionaries")
