@@ -62,7 +62,7 @@ func (c Catalogue) Fitting(columns ...Column) []votable.Service {
 	all := slices.Concat(again, typed, untyped)
 	if left := len(all) - maxServices; left > 0 {
 		all = all[:maxServices]
-		all[maxServices-1].Description += fmt.Sprintf(". %d more services are left out; see %s/codes", left, c.Base)
+		all[maxServices-1].Description += fmt.Sprintf(". %d more services are left out; see %s/", left, c.Base)
 	}
 	return all
 }

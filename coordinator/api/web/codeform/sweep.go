@@ -282,12 +282,18 @@ func (t *tally) describe(change *userapi.SweepChange, notes []string) {
 }
 
 // startsOneJob is false if a submit of one row starts none, or replaces other rows because of its fixed values.
-func (f *codeForm) startsOneJob(s *submit) bool {
+func (f *codeForm) startsOneJob(s *submit) (bool, error) {
 	trial := s.SubmitSweep
 	trial.DryRun = true
 	change, err := f.Sweeps.Submit(f.ctx, f.user, trial)
-	return err == nil && change.Jobs() == 1
+	if errors.Is(err, sweeps.ErrDiffers) {
+		return false, nil
+	}
+	return err == nil && change.Jobs() == 1, err
 }
+
+// KeptMinutes is for how long the form keeps uploaded files.
+func (*tally) KeptMinutes() int { return int(keepUploads.Minutes()) }
 
 // postSweep starts a sweep if the user has pressed Run, and the button has named the right number of jobs. Otherwise
 // it shows the form with that number, also after it has started only the first row.
@@ -299,7 +305,10 @@ func (f *codeForm) postSweep(c *fiber.Ctx, a *answers, key string) error {
 		c.Status(http.StatusUnprocessableEntity)
 		return f.send(c, a, a.tally.problems, key)
 	case a.button == "try":
-		if s.OnlyFirst = true; !f.startsOneJob(s) {
+		s.OnlyFirst = true
+		if startsOne, err := f.startsOneJob(s); err != nil {
+			return err
+		} else if !startsOne {
 			a.tally.Notes = append(a.tally.Notes, "Nothing has started: a sweep has this name already. Choose another one.")
 			return f.send(c, a, nil, key)
 		}
