@@ -22,6 +22,7 @@ MINUTES = 180  # seconds for what must happen soon, also on a busy machine
 
 @pytest.fixture(autouse=True)
 def own_folders(tmp_path, monkeypatch):
+    (tmp_path / "config").mkdir()
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.chdir(tmp_path)
 
