@@ -509,8 +509,9 @@ func documentPages(t *testing.T) []string {
 // TestLinksInDocuments checks that files and headings exist to which documents link.
 func TestLinksInDocuments(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	code := regexp.MustCompile("(?ms)^```.*?^```$") // codes["x"](y) is no link
 	for _, page := range documentPages(t) {
-		for _, m := range link.FindAllStringSubmatch(readPage(t, page), -1) {
+		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(readPage(t, page), ""), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
