@@ -65,7 +65,7 @@ func parameterParam(p *definition.Parameter, column string) votable.Param {
 	if usual := strings.Join(p.Default, ", "); usual != "" {
 		about = strings.TrimSpace(about + " (default: " + usual + ")")
 	}
-	param := votable.Param{Field: textField(p.Name, about), Column: column, Min: p.Min.String(), Max: p.Max.String()}
+	param := votable.Param{Field: textField(p.Name, about), Column: column}
 	param.Unit, param.UCD, param.Utype, param.XType = p.Unit, p.UCD, p.UType, p.XType
 	if p.Type.Numeric() || p.Type == definition.Boolean { // these types have the names of VOTable
 		param.Datatype, param.Arraysize = votable.Datatype(p.Type), p.ArraySize
@@ -73,6 +73,10 @@ func parameterParam(p *definition.Parameter, column string) votable.Param {
 	if column == "" && p.ArraySize == "" && (p.Type == definition.Float || p.Type == definition.Double) {
 		param.Arraysize = "1*" // none or one: pyvo fails on an empty scalar of these types, and would send NaN
 	}
+	if column != "" {
+		return param // limits are for what users type
+	}
+	param.Min, param.Max = p.Min.String(), p.Max.String()
 	for _, o := range p.Options {
 		param.Options = append(param.Options, votable.Option(o))
 	}

@@ -42,6 +42,8 @@ type Request struct {
 	Parameters map[string][]string // by name, in upper or lower case; also inputs in the form consort:<job>/<result>
 	Uploads    []Upload
 	setting.Values
+	// Unreadable are settings whose text could not be read. They are reported together with all other problems.
+	Unreadable []definition.Problem
 
 	// Late is for the job of a row, which is created long after its request. It waits also for a job or sweep that has
 	// failed or was replaced, so that it fails, or follows, like the jobs of earlier rows.
@@ -259,7 +261,7 @@ func (s *Service) check(
 	inputs, found := d.CheckInputs(references, requireAll)
 	problems = append(problems, found...)
 	needs, found := d.Resources(r.Parameters)
-	problems = slices.Concat(problems, found, s.checkSettings(p, r.Values))
+	problems = slices.Concat(problems, found, r.Unreadable, s.checkSettings(p, r.Values))
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}

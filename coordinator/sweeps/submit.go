@@ -79,7 +79,7 @@ func (s *Service) checkNameIsUsable(p auth.Principal, name string) error {
 }
 
 func checkSettingFields(settings map[string][]string) error {
-	if _, err := setting.FromFields(settings); err != nil {
+	if err := setting.CheckFields(settings); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	return nil

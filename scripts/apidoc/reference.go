@@ -139,6 +139,8 @@ func typeText(s *jsonschema.Schema) string {
 		return "array of " + typeText(s.Items)
 	case s.AdditionalProperties != nil:
 		return "object of " + typeText(s.AdditionalProperties)
+	case len(s.Enum) > 0:
+		return "[phase](api.md#phases)"
 	case s.Format == "date-time":
 		return "time"
 	}

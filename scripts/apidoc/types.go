@@ -2,12 +2,11 @@ package main
 
 import (
 	"maps"
-	"reflect"
 	"strings"
 
-	"github.com/invopop/jsonschema"
+	"consort/shared/uws"
 
-	"consort/shared/userapi"
+	"github.com/invopop/jsonschema"
 )
 
 const componentPrefix = "#/components/schemas/"
@@ -33,8 +32,8 @@ func newTypes() (*types, error) {
 // of returns the schema of the type of a value, with references to named types.
 func (t *types) of(value any) *jsonschema.Schema {
 	s := t.reflector.Reflect(value)
-	if fields := s.Definitions[reflect.TypeFor[userapi.Fields]().Name()]; fields != nil {
-		fields.AdditionalProperties = fieldValue()
+	for name, named := range s.Definitions {
+		refine(name, named)
 	}
 	walk(s, func(part *jsonschema.Schema) {
 		part.Ref = strings.Replace(part.Ref, "#/$defs/", componentPrefix, 1)
@@ -44,8 +43,8 @@ func (t *types) of(value any) *jsonschema.Schema {
 	return s
 }
 
-// fieldValue returns what userapi.Fields reads for one name.
-func fieldValue() *jsonschema.Schema {
+// refine adds what the Go type of a schema does not show.
+func refine(name string, s *jsonschema.Schema) {
 	scalarOr := func(more ...*jsonschema.Schema) *jsonschema.Schema {
 		return &jsonschema.Schema{AnyOf: append([]*jsonschema.Schema{
 			{Type: "string"}, {Type: "number"}, {Type: "boolean"},
@@ -54,7 +53,19 @@ func fieldValue() *jsonschema.Schema {
 	arrayOf := func(item *jsonschema.Schema) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "array", Items: item}
 	}
-	return scalarOr(arrayOf(scalarOr(arrayOf(scalarOr()))), &jsonschema.Schema{Type: "null"})
+	null := &jsonschema.Schema{Type: "null"}
+
+	switch name {
+	case "Fields":
+		s.AdditionalProperties = scalarOr(arrayOf(scalarOr(arrayOf(scalarOr()))), null)
+	case "Texts":
+		s.Items = scalarOr(arrayOf(scalarOr()), null)
+	case "Job", "SavedJob", "Summary", "Why", "Sweep", "SweepRow":
+		phase := s.Properties.Value("phase")
+		for _, p := range uws.Phases {
+			phase.Enum = append(phase.Enum, p)
+		}
+	}
 }
 
 // walk visits a schema and all its parts.

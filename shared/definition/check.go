@@ -370,8 +370,14 @@ func (in *Input) referenceProblem(r Reference) string {
 			return err.Error()
 		}
 	case FromID:
-		if err := checkText(String, r.Ref); err != nil || usertext.Trim(r.Ref) == "" || len(r.Ref) > int(4*config.KiB) {
+		if usertext.Trim(r.Ref) == "" {
+			return "must be an identifier, and is blank"
+		}
+		if len(r.Ref) > int(4*config.KiB) {
 			return "must be an identifier of at most 4096 bytes"
+		}
+		if err := checkText(String, r.Ref); err != nil {
+			return err.Error()
 		}
 	}
 	return ""

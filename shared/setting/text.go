@@ -92,14 +92,14 @@ func Take(take func(field string) []string) (Values, error) {
 	return v, nil
 }
 
-// FromFields reads all settings from their fields, and refuses other fields.
-func FromFields(fields map[string][]string) (Values, error) {
+// CheckFields refuses a field that is not that of a setting.
+func CheckFields(fields map[string][]string) error {
 	for field := range fields {
 		if Find(field) == nil {
-			return Values{}, fmt.Errorf("unknown setting %.64q; the settings are %s", field, strings.Join(Fields(), ", "))
+			return fmt.Errorf("unknown setting %.64q; the settings are %s", field, strings.Join(Fields(), ", "))
 		}
 	}
-	return Take(func(field string) []string { return fields[field] })
+	return nil
 }
 
 // NotifyNone is the value of NotifyField for no notice.

@@ -93,6 +93,9 @@ func fieldTexts(given any, depth int) (texts []string, ok bool) {
 	case string, json.Number, bool:
 		return []string{fmt.Sprint(v)}, true
 	case []any:
+		if depth > 1 || depth == 1 && len(v) == 0 {
+			return nil, false
+		}
 		for _, item := range v {
 			more, ok := fieldTexts(item, depth+1)
 			if !ok {
@@ -107,6 +110,33 @@ func fieldTexts(given any, depth int) (texts []string, ok bool) {
 	}
 	return nil, false
 }
+
+// Texts are values, each as one value of Fields. null is an empty text.
+type Texts []string
+
+// UnmarshalJSON reads an array.
+func (t *Texts) UnmarshalJSON(data []byte) error {
+	if json.Unmarshal(data, (*[]string)(t)) == nil { // large tables have only strings
+		return nil
+	}
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	var items []any
+	if d.Decode(&items) != nil {
+		return errTexts
+	}
+	*t = make(Texts, len(items))
+	for i, item := range items {
+		if texts, ok := fieldTexts(item, 1); ok {
+			(*t)[i] = texts[0]
+		} else if item != nil {
+			return errTexts
+		}
+	}
+	return nil
+}
+
+const errTexts FieldError = "values that vary, and cells, must be arrays of strings, numbers, true or false"
 
 // FieldProblem is what is wrong with one parameter, input or resource.
 type FieldProblem struct {

@@ -33,8 +33,8 @@ type Each struct {
 	Name string `json:"name"`
 	// Text is lin:FROM:TO:COUNT, log:FROM:TO:COUNT, FROM..TO, values between commas, or sweep:NAME/RESULT for one row
 	// for each row of that sweep.
-	Text   string   `json:"text,omitempty"`
-	Values []string `json:"values,omitempty"`
+	Text   string `json:"text,omitempty"`
+	Values Texts  `json:"values,omitempty"`
 }
 
 // RowsTable has one row of a sweep in each line. Its columns are parameters, inputs, resources, and "row" for names.
@@ -47,8 +47,8 @@ type RowsTable struct {
 
 // TableLine is a row of a RowsTable.
 type TableLine struct {
-	Line  int64    `json:"line,omitempty"` // of the user's file, for errors
-	Cells []string `json:"cells"`
+	Line  int64 `json:"line,omitempty"` // of the user's file, for errors
+	Cells Texts `json:"cells"`
 }
 
 // Place names the line for a message. n is its index in the table.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -93,13 +94,20 @@ func (h *Handlers) savedJob(c *fiber.Ctx, id string, doubts []definition.Problem
 	return saved, err
 }
 
-// jobRequest returns the request for a job of a definition. A name without values counts as not given.
+// jobRequest returns the request for a job of a definition. A name without values counts as not given. So does an empty
+// text for a time or number among the settings, which forms send for a field that was left alone.
 func (h *Handlers) jobRequest(ref string, r userapi.ChangeJob, files []jobs.Upload) (jobs.Request, error) {
-	settings, err := setting.FromFields(r.Settings)
-	if err != nil {
+	if err := setting.CheckFields(r.Settings); err != nil {
 		return jobs.Request{}, httperror.BadRequest(err.Error())
 	}
-	return jobs.Request{Parameters: h.valuesFor(ref, r.Values), Uploads: files, Values: settings}, nil
+	asked := jobs.Request{Parameters: h.valuesFor(ref, r.Values), Uploads: files}
+	for _, s := range setting.All {
+		texts := r.Settings[s.Field]
+		if err := s.Set(&asked.Values, texts); err != nil && !slices.Equal(texts, []string{""}) {
+			asked.Unreadable = append(asked.Unreadable, definition.Problem{Name: s.Field, Why: err.Error()})
+		}
+	}
+	return asked, nil
 }
 
 // valuesFor returns the names that have values. For a parameter whose only value is an array, [1, 2, 3] is that value.

@@ -132,6 +132,10 @@ func TestWrongRequestsForJobs(t *testing.T) {
 		{"POST /jobs", `{"definition":"trial","values":[1]}`, 400, "must be objects"},
 		{"POST /jobs", `{"definition":"trial","values":{"text":{"a":1}}}`, 400, `\"text\" must be a string`},
 		{"POST /jobs", `{"definition":"trial","values":{"many":["a",null]}}`, 400, `\"many\" must be a string`},
+		{"POST /jobs", `{"definition":"trial","values":{"text":[[[]]]}}`, 400, `\"text\" must be a string`},
+		{"POST /jobs", `{"definition":"trial","values":{"number":10},"settings":{"DESTRUCTION":"x"}}`, 400,
+			`"message":"must be at most 9"},{"name":"DESTRUCTION"`},
+		{"POST /sweeps", `{"name":"x","definition":"trial","each":[{"name":"text","values":[{}]}]}`, 400, "arrays of strings"},
 		{"POST /jobs", `{"definition":"trial","settings":{"label":"x"}}`, 400, "the settings are RUNID"},
 		{"POST /jobs", `{"definition":"trial","reuse":true}`, 400, "reuse needs run"},
 		{"POST /jobs", `{"definition":"nothing"}`, 404, "nothing"},
@@ -167,6 +171,24 @@ func TestJSONAsFile(t *testing.T) {
 		part{"request", "job.json", "\uFEFF" + `{"definition":"kinds","values":{"source":1}}`}, part{"data", "a.txt", "a"}))
 	if got, want := given(j), "data@a.txt, source=1"; got != want {
 		t.Errorf("the job has %s, want %s", got, want)
+	}
+}
+
+// TestUntouchedForm has what a form that was made from the schema sends for settings.
+func TestUntouchedForm(t *testing.T) {
+	c := newContract(t)
+	c.create(`{"definition":"trial","settings":{"RUNID":"","EXECUTIONDURATION":0,"DESTRUCTION":"","NOTIFY":"none",
+		"PRIORITY":0,"RUNSITE":[],"AVOIDSITE":[]}}`)
+}
+
+func TestNumbersInSweeps(t *testing.T) {
+	c := newContract(t, withKinds)
+	change := parse[userapi.SweepChange](t, c.call(200, "POST /sweeps", `{"name":"x","definition":"kinds","dryRun":true,
+		"each":[{"name":"source","values":[5853498713190525696]}],
+		"rows":{"columns":["centre","fast","energy"],"rows":[{"cells":[[1,2],true,0.5]},{"cells":["3 4",false,null]}]}}`))
+	want := "map[centre:1 2 energy:0.5 fast:true source:5853498713190525696]"
+	if got := fmt.Sprint(change.First[0].Cells); got != want || change.New != 2 {
+		t.Errorf("%d rows, the first is %s; want 2 and %s", change.New, got, want)
 	}
 }
 

@@ -147,3 +147,21 @@ func TestEventsOfAllOwnJobs(t *testing.T) {
 		}
 	}
 }
+
+func TestEventsEndWithToken(t *testing.T) {
+	alice := newContract(t)
+	token := parse[userapi.Token](t, alice.call(201, "POST /tokens", "{}"))
+	id := alice.create(`{"definition":"trial"}`).ID
+	s := alice.as(token.Token).follow("?job="+id, "")
+	s.want(id, "PENDING")
+	alice.call(204, "DELETE /tokens/"+token.ID, "")
+	alice.call(200, "POST /jobs/"+id+"/abort", "")
+	for s.lines.Scan() {
+		if s.lines.Text() != "" && s.lines.Text() != ":" {
+			t.Errorf("the stream of a revoked token has %q, want its end", s.lines.Text())
+		}
+	}
+	if err := s.lines.Err(); err != nil {
+		t.Errorf("the stream did not end: %v", err)
+	}
+}

@@ -152,7 +152,9 @@ func (s *namedSource) changes(ctx context.Context) (events []userapi.Event, id s
 		version := e.Version
 		if err != nil && isGone(err) {
 			e, version = goneEvent(one.id), goneVersion
-		} else if err != nil {
+			err = s.h.Guard.Allow(s.p, auth.ListJobs, auth.Cluster) // after a logout, it is the token that is gone
+		}
+		if err != nil {
 			return nil, "", err
 		}
 		if version != s.versions[i] {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/setting"
 )
@@ -200,7 +201,9 @@ func settingsSchema() schema {
 		case row.Field == setting.RunLimitField:
 			s = schema{"type": "integer", "minimum": 0, "x-unit": "s"}
 		case row.Field == setting.PriorityField:
-			s = schema{"type": "integer"}
+			s = schema{"type": "integer", "minimum": -state.MaxPriority, "maximum": state.MaxPriority, "default": 0}
+		case row.Field == setting.NotifyField:
+			s["enum"] = []string{setting.NotifyNone, state.NotifyMail, state.NotifyWebhook}
 		}
 		all[row.Field] = withTexts(s, "title", row.Title, "description", row.About)
 	}

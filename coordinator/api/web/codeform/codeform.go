@@ -71,7 +71,7 @@ func (h *Handlers) getForm(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	filled := query.Form()
+	filled := slices.DeleteFunc(query, f.isEmptyCell).Form()
 	if err := f.takeEarlier(filled, "from"); err != nil {
 		return err
 	}
@@ -86,6 +86,12 @@ func (h *Handlers) getForm(c *fiber.Ctx) error {
 		return f.send(c, a, append(problems, a.tally.problems...), ids.NewKey())
 	}
 	return f.send(c, a, slices.Concat(problems, a.problems, f.check(a, false)), ids.NewKey())
+}
+
+// isEmptyCell reports whether a link from a table has NaN, which is how a VOTable says that a number is missing.
+func (f *codeForm) isEmptyCell(pair request.Pair) bool {
+	p := f.code.Parameter(pair.Name)
+	return p != nil && p.Type.Numeric() && strings.EqualFold(pair.Value, "NaN")
 }
 
 // takeEarlier reads the job that is run again from a field of the form. A code may have a parameter of that name, so

@@ -239,6 +239,10 @@ func TestFormPrefill(t *testing.T) {
 	if strings.Contains(page, `name="on" value="true" checked`) || strings.Contains(page, "<i>") {
 		t.Error("a box is checked, or a value became an element")
 	}
+	page = b.Open(200, "/codes/everything?RATIO=nan&text=NaN")
+	if strings.Contains(page, `value="nan"`) || !strings.Contains(page, "NaN") {
+		t.Error("NaN from a table must leave a number empty, and stay in a text")
+	}
 }
 
 // TestFormKeepsAnswers checks that a wrong value loses nothing, and that only the user who uploaded a file can keep it.
