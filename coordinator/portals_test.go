@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
+	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
 
@@ -72,6 +73,11 @@ func TestOtherOrigins(t *testing.T) {
 		{portalOrigin, "GET", "/api/v1/jobs", basic("alice", coordtest.Alice).Get("Authorization"), 200, true},
 		{portalOrigin, "GET", "/sync/trial?number=99", bearer, 400, true}, // only the value is refused
 		{portalOrigin, "GET", "/sync/trial?number=99", "", 403, true},
+		{portalOrigin, "OPTIONS", "/provsap", "", 204, true},
+		{portalOrigin, "GET", "/provsap", bearer, 400, true}, // only the ID is missing
+		{portalOrigin, "GET", "/descriptor/trial", bearer, 200, true},
+		{portalOrigin, "GET", "/capabilities", "", 200, true},
+		{portalOrigin, "GET", "/availability", bearer, 200, true},
 		{portalOrigin, "GET", "/api/v1/nothing", bearer, 404, true},
 		{portalOrigin, "GET", "/api/v1/jobs", "", 401, true}, // the cookie does not count
 		{portalOrigin, "POST", "/rest/trial", "", 401, true},
@@ -92,7 +98,8 @@ func TestOtherOrigins(t *testing.T) {
 		if a.Status != c.status || c.readable && allowed != c.origin || !c.readable && allowed != "" {
 			t.Errorf("%+v: got status %d, readable for %q: %.200s", c, a.Status, allowed, a.Text())
 		}
-		if c.readable && strings.Contains(strings.Join(a.Header.Values("WWW-Authenticate"), ""), "Basic") {
+		challenges := strings.Join(a.Header.Values("WWW-Authenticate"), "")
+		if c.readable && a.Status != http.StatusOK && strings.Contains(challenges, "Basic") {
 			t.Errorf("%+v: the answer makes the browser ask for a password, want only the challenge Bearer", c)
 		}
 		vary := a.Header.Get("Vary")
@@ -273,6 +280,40 @@ func TestApplications(t *testing.T) {
 
 	a := w.Want(http.StatusOK, sendWith(w, basic("anonymous", "anonymous"), "GET", "/api/v1/account", ""))
 	w.WantWords(a.Text(), `"anonymous":true`)
+}
+
+// An application's users are not in the group users, and are not taken for the accounts with their short names.
+func TestApplicationUsersAreSeparate(t *testing.T) {
+	w := coordtest.NewWorld(t, withPortal)
+	operate := func(status int, method, path, body string) *coordtest.Answer {
+		t.Helper()
+		return w.Want(status, sendWith(w, basic("operator", coordtest.Operator), method, "/api/v1"+path, body))
+	}
+	operate(http.StatusCreated, "POST", "/groups", `{"name":"radio"}`)
+	a := operate(http.StatusConflict, "POST", "/tokens", `{"application":"radio","codes":["trial"]}`)
+	w.WantWords(a.Text(), "group radio", "choose another name")
+
+	var token userapi.Token
+	a = operate(http.StatusCreated, "POST", "/tokens", `{"application":"archive","codes":["trial"]}`)
+	if err := json.Unmarshal(a.Body, &token); err != nil {
+		t.Fatal(err)
+	}
+	read := func() *coordtest.Answer {
+		return sendWith(w, basic("alice", token.Token), "GET", "/api/v1/definitions/trial", "")
+	}
+	for group, status := range map[string]int{"users": http.StatusNotFound, "archive": http.StatusOK} {
+		operate(http.StatusNoContent, "PUT", "/access", `{"kind":"definition","name":"trial","groups":["`+group+`"]}`)
+		w.Want(status, read())
+	}
+
+	operate(http.StatusNoContent, "DELETE", "/tokens/"+token.ID, "")
+	w.Want(http.StatusUnauthorized, read())
+	for user, want := range map[string]bool{"alice": false, "alice@archive": true} {
+		logins := operate(http.StatusOK, "GET", "/audit?logins=true&user="+user, "").Text()
+		if strings.Contains(logins, state.AuditFailedLogin) != want {
+			t.Errorf("logins of %s: got %s, want a failed one: %t", user, logins, want)
+		}
+	}
 }
 
 func TestPublicFirstPage(t *testing.T) {

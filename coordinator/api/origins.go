@@ -15,7 +15,10 @@ import (
 )
 
 // portalPaths are the paths, with all below them, that pages of the listed origins may call (CORS).
-var portalPaths = []string{userapi.APIPrefix, "/rest", "/opus", "/sync", "/embed", embedScript}
+var portalPaths = []string{
+	userapi.APIPrefix, "/rest", "/opus", "/sync", "/embed", embedScript,
+	"/provsap", "/descriptor", "/capabilities", "/availability",
+}
 
 const embedScript = "/embed.js"
 

@@ -46,7 +46,7 @@ func (s *Server) findPrincipal(c *fiber.Ctx) (auth.Principal, error) {
 // noteLogin records a login by HTTP Basic that returned err. Before that, it creates the user of an application who
 // calls for the first time. It returns the error of the request.
 func (s *Server) noteLogin(c *fiber.Ctx, header string, p auth.Principal, err error) error {
-	user, isBasic := auth.BasicUser(header)
+	user, isBasic := s.cfg.Guard.BasicUser(header)
 	if !isBasic || p.Anonymous {
 		return err
 	}

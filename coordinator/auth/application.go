@@ -11,13 +11,15 @@ import (
 var errNeedsUser = fmt.Errorf("%w: this is the token of an application; send it by HTTP Basic, as the password for "+
 	"the name of the application's user", ErrBadCredentials)
 
+func applicationUserName(t *state.Token, name string) string { return name + "@" + t.Application() }
+
 // applicationUser returns the user for whom an application acts. The user has no rights until package accounts has
 // created it. An account that the application has not created is never opened, whatever its name is.
 func (g *Guard) applicationUser(t *state.Token, name string, now time.Time) (Principal, error) {
 	if err := g.checkValid(t, now); err != nil {
 		return Principal{}, err
 	}
-	full := name + "@" + t.Application()
+	full := applicationUserName(t, name)
 	switch user := g.accounts.User(full); {
 	case name == "":
 		return Principal{}, errNeedsUser

@@ -178,13 +178,17 @@ func IsBearer(authorization string) bool {
 	return strings.EqualFold(scheme, "bearer")
 }
 
-// BasicUser returns the name of the user in an Authorization header, if it is one of HTTP Basic.
-func BasicUser(authorization string) (user string, isBasic bool) {
+// BasicUser returns the name of the user in an Authorization header, if it is one of HTTP Basic. With the token of an
+// application, also one that has ended, that is NAME@application.
+func (g *Guard) BasicUser(authorization string) (user string, isBasic bool) {
 	scheme, rest, _ := strings.Cut(authorization, " ")
 	if !strings.EqualFold(scheme, "basic") {
 		return "", false
 	}
-	user, _, _ = parseBasic(strings.TrimSpace(rest))
+	user, password, _ := parseBasic(strings.TrimSpace(rest))
+	if token := g.findToken(password); token.Application() != "" {
+		user = applicationUserName(token, user)
+	}
 	return user, true
 }
 

@@ -267,17 +267,16 @@ func (g *Guard) ReaderNames(p Principal) []state.Reader {
 	if user == nil || g.Codes(p) != nil {
 		return nil
 	}
-	names := []state.Reader{{Name: user.Name}, {Name: state.GroupUsers, IsGroup: true}}
-	for _, group := range user.Groups {
+	names := []state.Reader{{Name: user.Name}}
+	for _, group := range user.AllGroups() {
 		names = append(names, state.Reader{Name: group, IsGroup: true})
 	}
 	return names
 }
 
-// isIn reports whether the user is in one of the groups. Everybody with an account is in state.GroupUsers.
+// isIn reports whether the user is in one of the groups.
 func (u *account) isIn(groups []string) bool {
-	return slices.Contains(groups, state.GroupUsers) ||
-		slices.ContainsFunc(u.Groups, func(group string) bool { return slices.Contains(groups, group) })
+	return slices.ContainsFunc(u.AllGroups(), func(group string) bool { return slices.Contains(groups, group) })
 }
 
 // isListed reports whether the access rule of a definition or site allows p. Without a rule, everybody may use it.

@@ -30,7 +30,7 @@ const (
 
 // Groups that always exist. Access rules can name them, and they can have limits.
 const (
-	GroupUsers     = "users"     // everybody who has an account
+	GroupUsers     = "users"     // everybody who has an account, except the users of applications
 	GroupAnonymous = "anonymous" // callers without credentials
 )
 

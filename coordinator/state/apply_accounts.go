@@ -180,6 +180,10 @@ func (t *tx) deleteGroup(c *command.DeleteGroup) *command.Result {
 	if !ids.ValidName(c.Name) || !t.has(keyGroup(c.Name)) {
 		return refuse(command.Result_NOT_FOUND, "there is no group %.64q", c.Name)
 	}
+	if t.isOfUsedApplication(c.Name) {
+		return refuse(command.Result_REFUSED, "the group %s belongs to an application that has users or a valid token; "+
+			"to end the application, revoke its tokens", c.Name)
+	}
 	if rules := t.rulesWith(c.Name); len(rules) > 0 {
 		return refuse(command.Result_REFUSED, "access rules name the group %s: %s; change them first", c.Name,
 			command.Clip(strings.Join(rules, ", "), maxText))

@@ -157,11 +157,14 @@ func (t *tx) limitsOf(owner string) (jobs, bytes int64) {
 func greatestLimits(owner string, u *User, group func(name string) *Group) (jobs, bytes int64) {
 	groups := []string{GroupAnonymous}
 	if owner != "" {
-		groups = append([]string{GroupUsers}, u.GetGroups()...)
+		groups = u.AllGroups()
 	}
 	for _, name := range groups {
 		g := group(name)
 		jobs, bytes = greaterLimit(jobs, g.GetMaxJobs()), greaterLimit(bytes, g.GetMaxBytes())
+	}
+	if u.GetApplication() != "" { // or a new application would have no limits, while all other users have some
+		jobs, bytes = cmp.Or(jobs, group(GroupUsers).GetMaxJobs()), cmp.Or(bytes, group(GroupUsers).GetMaxBytes())
 	}
 	jobs, bytes = cmp.Or(u.GetMaxJobs(), jobs), cmp.Or(u.GetMaxBytes(), bytes)
 	return max(0, jobs), max(0, bytes)

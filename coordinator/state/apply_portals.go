@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"consort/coordinator/command"
@@ -12,6 +13,9 @@ const ApplicationPrefix = "application:"
 
 // MaxTokenCodes is the greatest number of codes to which a token is limited.
 const MaxTokenCodes = 200
+
+// MaxApplicationUsers is the greatest number of users of one application. Each node keeps all users in memory.
+const MaxApplicationUsers = 100_000
 
 // Application returns the name of the application that has the token, or "" for the token of a user.
 func (t *Token) Application() string {
@@ -35,7 +39,9 @@ func validHolder(name string) bool {
 // prepareApplication limits the token of an application to its codes. It creates the application's group, so that
 // operators can set limits and access rules before the first call.
 func (t *tx) prepareApplication(c *command.AddToken, token *Token) *command.Result {
-	t.ensureGroup(token.Application())
+	if _, refusal := t.applicationGroup(token.Application()); refusal != nil {
+		return refusal
+	}
 	return t.limitToCodes(token, c.Codes)
 }
 
@@ -66,10 +72,38 @@ func (t *tx) limitToCodes(token *Token, codes []string) *command.Result {
 	return nil
 }
 
-func (t *tx) ensureGroup(name string) {
-	if !t.has(keyGroup(name)) {
-		t.saveAccount(keyGroup(name), &Group{Name: name, Title: "Users of the application " + name, CreatedUs: t.now})
+// applicationGroup returns the group of an application, and creates it if necessary. It never takes another group,
+// whose rights and limits were meant for other people.
+func (t *tx) applicationGroup(name string) (*Group, *command.Result) {
+	g := new(Group)
+	if !t.get(keyGroup(name), g) {
+		g = &Group{Name: name, Title: "Users of the application " + name, CreatedUs: t.now, Application: true}
+		t.saveAccount(keyGroup(name), g)
 	}
+	if !g.Application {
+		return nil, refuse(command.Result_EXISTS, "there is a group %s that does not belong to an application, and the "+
+			"application's users would get its rights; choose another name for the application", name)
+	}
+	return g, nil
+}
+
+// isOfUsedApplication reports whether a group belongs to an application that has users or a valid token.
+func (t *tx) isOfUsedApplication(group string) bool {
+	g := new(Group)
+	if !t.get(keyGroup(group), g) || !g.Application {
+		return false
+	}
+	tokens, _ := t.tokensOf(ApplicationPrefix + group)
+	return g.ApplicationUsers > 0 || slices.ContainsFunc(tokens, func(token *Token) bool { return !t.hasEnded(token) })
+}
+
+// AllGroups returns the groups whose rights the user has. GroupUsers is not among them for the user of an application,
+// because the application decides who gets such an account.
+func (u *User) AllGroups() []string {
+	if u.GetApplication() != "" {
+		return u.Groups
+	}
+	return append([]string{GroupUsers}, u.GetGroups()...)
 }
 
 // addApplicationUser creates a user for whom an application acts. It never takes an account that exists.
@@ -84,7 +118,16 @@ func (t *tx) addApplicationUser(c *command.AddApplicationUser) *command.Result {
 		}
 		return new(command.Result)
 	}
-	t.ensureGroup(c.Application)
+	g, refusal := t.applicationGroup(c.Application)
+	if refusal != nil {
+		return refusal
+	}
+	if g.ApplicationUsers >= MaxApplicationUsers {
+		return refuse(command.Result_REFUSED, "the application %s has %d users, which is the maximum; send one lasting "+
+			"name for each person, and ask an operator for another application", c.Application, MaxApplicationUsers)
+	}
+	g.ApplicationUsers++
+	t.storeAccount(keyGroup(g.Name), g)
 	return t.saveAccount(keyUser(u.Name), u)
 }
 

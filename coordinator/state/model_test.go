@@ -471,7 +471,7 @@ func TestModel(t *testing.T) {
 		furnished := int(w.index)
 		defer w.s.Close()
 		m := &model{jobs: map[string]*modelJob{}}
-		nodes := newNodesModel()
+		nodes, portals := newNodesModel(), newPortalsModel()
 		var entries []Entry
 		if m.chains = rapid.Bool().Draw(rt, "chains"); m.chains {
 			nodes.level = command.LevelSweeps
@@ -484,6 +484,9 @@ func TestModel(t *testing.T) {
 		for range n {
 			if rapid.Bool().Draw(rt, "about nodes") {
 				entries = append(entries, nodes.step(rt, w))
+			}
+			if rapid.IntRange(0, 2).Draw(rt, "about portals") == 0 {
+				entries = append(entries, portals.step(rt, w))
 			}
 			body := drawCommand(rt, m)
 			before := hashRecords(rt, w.s)

@@ -2740,15 +2740,17 @@ func (x *Invitation) GetExpiresUs() int64 {
 }
 
 type Group struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Title         string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
-	MaxJobs       int64                  `protobuf:"varint,3,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"` // of each member; 0: none of its own; -1: no limit
-	MaxBytes      int64                  `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	CreatedUs     int64                  `protobuf:"varint,4,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
-	Share         int32                  `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"` // of the federation's cores, relative to other groups; 0: 1
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Title            string                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
+	MaxJobs          int64                  `protobuf:"varint,3,opt,name=max_jobs,json=maxJobs,proto3" json:"max_jobs,omitempty"` // of each member; 0: none of its own; -1: no limit
+	MaxBytes         int64                  `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	CreatedUs        int64                  `protobuf:"varint,4,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	Share            int32                  `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`                                                 // of the federation's cores, relative to other groups; 0: 1
+	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
+	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -2819,6 +2821,20 @@ func (x *Group) GetCreatedUs() int64 {
 func (x *Group) GetShare() int32 {
 	if x != nil {
 		return x.Share
+	}
+	return 0
+}
+
+func (x *Group) GetApplication() bool {
+	if x != nil {
+		return x.Application
+	}
+	return false
+}
+
+func (x *Group) GetApplicationUsers() int32 {
+	if x != nil {
+		return x.ApplicationUsers
 	}
 	return 0
 }
@@ -4314,7 +4330,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\x9e\x01\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xef\x01\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -4322,7 +4338,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tmax_bytes\x18\x05 \x01(\x03R\bmaxBytes\x12\x1d\n" +
 	"\n" +
 	"created_us\x18\x04 \x01(\x03R\tcreatedUs\x12\x14\n" +
-	"\x05share\x18\x06 \x01(\x05R\x05share\"\xd9\x02\n" +
+	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
+	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
+	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\"\xd9\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +

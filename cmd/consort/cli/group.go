@@ -18,7 +18,8 @@ each member; if a user is in several groups, the greatest ones count. Add users 
 While jobs of several groups wait, each group gets cores according to its share. A user counts for the group with the
 greatest share.
 
-Two groups always exist: "users" has all users, "anonymous" has everybody who sends no credentials.`,
+Two groups always exist: "users" has all users except those of applications, "anonymous" has everybody who sends no
+credentials.`,
 		a.groupListCommand(), a.groupSaveCommand("add", true), a.groupSaveCommand("set", false),
 		a.groupRemoveCommand())
 	cmd.Aliases = []string{"groups"}
