@@ -166,6 +166,57 @@ play("each kind of field reaches the job", async (open) => {
   assert.deepEqual(job.inputs.map((input) => [input.fileName, input.size]), [["a.dat", 600_000], ["b ü.dat", 600_000]]);
 });
 
+play("a change of values keeps what the user has entered", async (open) => {
+  const page = await open(portal);
+  const form = page.locator("consort-form"), file = page.getByLabel("File to upload");
+  const longest = page.getByLabel("max_period"), oversampling = page.getByLabel("oversampling");
+  const setValues = (values) => form.evaluate((form, values) => void (form.values = values), values);
+  const entered = async () =>
+    [await longest.inputValue(), await oversampling.inputValue(), await file.evaluate((input) => input.files.length)];
+  await file.setInputFiles(sunspots);
+  await longest.fill("33");
+  const usual = await oversampling.inputValue();
+
+  await form.evaluate((form) => form.setAttribute("values", '{"max_period": 50, "oversampling": 7}'));
+  await oversampling.waitFor(); // in Advanced
+  assert.deepEqual(await entered(), ["33", "7", 1]);
+  await setValues({ max_period: 50 });
+  assert.deepEqual(await entered(), ["33", usual, 1]);
+  await setValues("no JSON");
+  await page.getByRole("alert").getByText("must be a JSON object").waitFor();
+  await setValues('{"max_period": 60}');
+  assert.deepEqual(await entered(), ["60", usual, 1]);
+  await setValues({ max_period: 60, series: "https://archive.example/a.csv" });
+  assert.deepEqual(await entered(), ["60", usual, 0], "a reference replaces the file");
+});
+
+play("a form in a shadow root, with the rules of a framework", async (open) => {
+  const page = await open(portal);
+  await show(page, "<div></div>");
+  await page.evaluate(() => {
+    window.events = [];
+    const note = (event) => window.events.push(event.type);
+    for (const type of ["consort-created", "consort-ended"]) document.addEventListener(type, note);
+    const template = document.createElement("template"); // its elements are not upgraded, as before embed.js is loaded
+    template.innerHTML = `<consort-form code="probe"></consort-form><consort-form code="periodogram"></consort-form>
+      <style>legend { font-size: 1.5rem } fieldset { margin: 0 } label { display: inline-block }</style>`;
+    template.content.firstChild.values = { text: "early" };
+    document.querySelector("main div").attachShadow({ mode: "open" }).append(template.content);
+  });
+  assert.equal(await page.locator("[data-name=text] textarea").inputValue(), "early");
+  const layout = (field) => field.evaluate((field) =>
+    [getComputedStyle(field).marginBottom, getComputedStyle(field.firstChild).fontSize]);
+  const ofGroup = await layout(page.locator("[data-name=series]"));
+  assert.deepEqual(ofGroup, await layout(page.locator("[data-name=max_period]")));
+  assert.notEqual(ofGroup[0], "0px", "there is no gap below a field");
+
+  const popup = await press(page, "Log in and run probe");
+  await logInByToken(popup, "alice");
+  await allow(popup);
+  await page.locator("consort-job[data-phase=COMPLETED]").waitFor();
+  assert.deepEqual(await page.evaluate(() => window.events), ["consort-created", "consort-ended"]);
+});
+
 play("the login of a portal works with OpenID Connect", async (open) => {
   const page = await open(portal);
   const popup = await press(page, "Log in and run");

@@ -1,6 +1,7 @@
 // What both elements share.
 
 import { button, errorBox, fill, make, sentence } from "./dom";
+import { addLayout } from "./layout";
 import { loginEvent, Problem } from "./session";
 
 /** LiveElement loads its content while it is in the page, and again after a login or a change of its attributes. */
@@ -14,6 +15,7 @@ export abstract class LiveElement extends HTMLElement {
   protected abstract logIn(): Promise<string>;
 
   connectedCallback(): void {
+    addLayout(this);
     this.#reload();
   }
 
@@ -22,8 +24,13 @@ export abstract class LiveElement extends HTMLElement {
     this.#loading = null;
   }
 
-  attributeChangedCallback(): void {
-    if (this.#loading) this.#reload();
+  attributeChangedCallback(_name: string, before: string | null, after: string | null): void {
+    if (this.#loading && before !== after) this.#reload();
+  }
+
+  /** send sends an event that reaches the document, also from a shadow root. It returns false if it was cancelled. */
+  protected send(type: string, detail: unknown, cancelable = false): boolean {
+    return this.dispatchEvent(new CustomEvent(type, { detail, bubbles: true, composed: true, cancelable }));
   }
 
   #reload(): void {

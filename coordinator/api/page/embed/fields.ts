@@ -22,9 +22,14 @@ export class Field {
     const hint = make("small", { id: newID() }, about.About);
     const title = [about.Title, unit && ` (${unit})`, about.Required && make("small", {}, " needed")];
     const shown = control.element;
-    this.element = Array.isArray(shown)
-      ? make("fieldset", {}, make("legend", {}, ...title), hint, this.#error, ...shown)
-      : make("div", {}, make("label", { htmlFor: (shown.id = newID()) }, ...title), hint, this.#error, shown);
+    const label = { id: newID(), className: "consort-label" };
+    if (Array.isArray(shown)) { // no <fieldset>: frameworks such as Bootstrap make its legend a heading
+      this.element = make("div", { role: "group" }, make("div", label, ...title), hint, this.#error, ...shown);
+      this.element.setAttribute("aria-labelledby", label.id);
+    } else {
+      const htmlFor = (shown.id = newID());
+      this.element = make("div", {}, make("label", { ...label, htmlFor }, ...title), hint, this.#error, shown);
+    }
     this.element.className = "consort-field";
     this.element.dataset.name = about.Name;
     for (const one of this.#controls()) one.setAttribute("aria-describedby", `${hint.id} ${this.#error.id}`);
@@ -41,12 +46,22 @@ export class Field {
     return JSON.stringify(values) === this.#usual ? null : values;
   }
 
+  /** set fills in values, or the default for null. A field that differs from its default is never left hidden. */
+  set(values: string[] | null): void {
+    this.control.set(values ?? JSON.parse(this.#usual));
+    if (this.changed()) this.#reveal();
+  }
+
+  #reveal(): void {
+    this.element.closest("details")?.setAttribute("open", "");
+  }
+
   /** showError shows an error next to the field; "" removes it. */
   showError(text: string): void {
     fill(this.#error, text);
     this.#error.hidden = !text;
     for (const one of this.#controls()) one.ariaInvalid = text ? "true" : null;
-    if (text) this.element.closest("details")?.setAttribute("open", "");
+    if (text) this.#reveal();
   }
 
   focus(): void {
@@ -140,5 +155,10 @@ export function inputField(input: Input): Field {
     ...(input.Upload ? [file] : []),
     ...(input.Reference ? [make("label", {}, make("small", {}, label), text)] : []),
   ];
-  return new Field(input, { ...textControl(text, true), element, files: () => [...(file.files ?? [])] });
+  const { values, set: setText } = textControl(text, true);
+  const set = (references: string[]) => {
+    setText(references);
+    if (!input.Many && text.value) file.value = "";
+  };
+  return new Field(input, { element, values, set, files: () => [...(file.files ?? [])] });
 }

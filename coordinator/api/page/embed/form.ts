@@ -4,6 +4,7 @@ import { size } from "../script/size";
 import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
 import { type Field, inputField, parameterField } from "./fields";
+import { parseJSON } from "./json";
 import { type Outline, readOutline } from "./outline";
 import { call, logIn, logOut, Problem, upload, user } from "./session";
 
@@ -14,10 +15,10 @@ export class FormElement extends LiveElement {
   static observedAttributes = ["code", "values"];
 
   #fields: Field[] = [];
-  /** Values of the attribute that have no field, such as resources. The server knows whether they are valid. */
-  #others: Record<string, string[]> = {};
-  /** The attributes from which the fields were made. A login keeps the fields, with all that the user has entered. */
-  #madeFrom = "";
+  /** The values of the attribute, as they were last filled in. */
+  #given = new Map<string, string[]>();
+  /** The code for which the fields were made. Only another code replaces them, and what the user has entered. */
+  #madeFor = "";
   #needsLogin = false;
   /** The idempotency key. It stays the same until a field changes, so a retry cannot start a second job. */
   #key = "";
@@ -30,6 +31,34 @@ export class FormElement extends LiveElement {
   readonly #account = make("p", { className: "consort-account" });
   readonly #jobs = make("div");
 
+  /** values is the attribute as an object. It also takes JSON, because frameworks set the property if there is one. */
+  get values(): unknown {
+    return parseJSON(this.getAttribute("values") || "{}");
+  }
+
+  set values(values: unknown) {
+    this.setAttribute("values", typeof values === "string" ? values
+      : JSON.stringify(values ?? {}, (_, value) => (typeof value === "bigint" ? String(value) : value)));
+  }
+
+  override connectedCallback(): void {
+    if (Object.hasOwn(this, "values")) { // it was set before this script was loaded, and hides the setter
+      const { values } = this;
+      Reflect.deleteProperty(this, "values");
+      this.values = values;
+    }
+    super.connectedCallback();
+  }
+
+  override attributeChangedCallback(name: string, before: string | null, after: string | null): void {
+    try {
+      if (name === "values" && this.#form.parentNode === this) return this.#setValues();
+    } catch {
+      // Loading fails in the same way, and shows the error.
+    }
+    super.attributeChangedCallback(name, before, after);
+  }
+
   protected async load(signal: AbortSignal): Promise<void> {
     const code = this.getAttribute("code");
     if (!code) throw new Error('<consort-form> needs the name of a code, as in code="periodogram"');
@@ -39,9 +68,9 @@ export class FormElement extends LiveElement {
     });
     signal.throwIfAborted();
 
-    const source = `${code} ${this.getAttribute("values")}`;
-    if (source !== this.#madeFrom) this.#makeFields(outline);
-    this.#madeFrom = source;
+    if (code !== this.#madeFor) this.#makeFields(outline);
+    this.#madeFor = code;
+    this.#setValues();
     this.#showAccount(outline);
     if (this.#form.parentNode !== this) fill(this, this.#form, this.#jobs);
   }
@@ -55,7 +84,7 @@ export class FormElement extends LiveElement {
     const advanced = (outline.Advanced ?? []).map(parameterField);
     this.#fields = [...common, ...advanced];
     this.#key = "";
-    this.#setValues();
+    this.#given = new Map();
 
     this.#form.ariaLabel = outline.Title;
     fill(this.#problems);
@@ -64,18 +93,20 @@ export class FormElement extends LiveElement {
       outline.Description && make("p", { className: "consort-description" }, outline.Description),
       outline.Closed && make("p", { className: "consort-error" }, outline.Closed),
       ...common.map((field) => field.element),
-      advanced.length > 0 && make("details", { open: advanced.some((field) => field.changed()) },
+      advanced.length > 0 && make("details", {},
         make("summary", {}, "Advanced"), ...advanced.map((field) => field.element)),
       this.#problems, make("p", {}, this.#submit, " ", this.#progress), this.#account);
   }
 
+  /** #setValues fills in the names that were added, changed or removed. Other fields keep what the user has entered. */
   #setValues(): void {
-    this.#others = {};
-    for (const [name, values] of readValues(this.getAttribute("values") ?? "{}")) {
-      const field = this.#field(name);
-      if (field) field.control.set(values);
-      else this.#others[name] = values;
+    const given = new Map(readValues(this.getAttribute("values") || "{}"));
+    for (const name of new Set([...this.#given.keys(), ...given.keys()])) {
+      if (JSON.stringify(given.get(name)) === JSON.stringify(this.#given.get(name))) continue;
+      this.#field(name)?.set(given.get(name) ?? null);
+      this.#key = "";
     }
+    this.#given = given;
   }
 
   #field(name: string): Field | undefined {
@@ -141,7 +172,8 @@ export class FormElement extends LiveElement {
   }
 
   #values(): Record<string, string[]> {
-    const all = { ...this.#others };
+    // The server knows whether names without a field are valid, such as resources.
+    const all = Object.fromEntries([...this.#given].filter(([name]) => !this.#field(name)));
     for (const field of this.#fields) {
       const values = field.changed();
       if (values?.length === 0 && field.element.querySelector("[type=checkbox]")) {
@@ -156,9 +188,7 @@ export class FormElement extends LiveElement {
   #showJob(job: { id: string; warnings?: string[] }): void {
     const element = Object.assign(document.createElement("consort-job"), { id: job.id, tabIndex: -1 });
     const warnings = (job.warnings ?? []).map((text) => make("p", { className: "consort-error" }, sentence(text)));
-    if (!this.dispatchEvent(new CustomEvent("consort-created", { detail: job, bubbles: true, cancelable: true }))) {
-      return fill(this.#problems, ...warnings);
-    }
+    if (!this.send("consort-created", job, true)) return fill(this.#problems, ...warnings);
     this.#jobs.prepend(...warnings, element);
     element.focus();
   }

@@ -2,6 +2,7 @@
 
 import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
+import { parseJSON } from "./json";
 import { type Outline, readOutline } from "./outline";
 import { endOfJob, type Job, jobPath } from "./results";
 import { call, logIn, Problem, server } from "./session";
@@ -44,7 +45,7 @@ export class JobElement extends LiveElement {
     }
     abort.remove();
     this.append(...endOfJob(job, outline, problem, signal));
-    this.dispatchEvent(new CustomEvent("consort-ended", { detail: job, bubbles: true }));
+    this.send("consort-ended", job);
   }
 
   /** #showState reports whether the job can still change. */
@@ -72,11 +73,8 @@ export class JobElement extends LiveElement {
   }
 }
 
-/** readJob keeps long whole numbers as text, such as the id of a star, because JavaScript would round them. */
 async function readJob(path: string, signal: AbortSignal): Promise<Job> {
-  return JSON.parse(await (await call(path, { signal })).text(), (_, value, context?: { source?: string }) =>
-    Number.isInteger(value) && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source ?? "")
-      ? context?.source : value);
+  return parseJSON(await (await call(path, { signal })).text()) as Job;
 }
 
 async function readChange(job: Job, signal: AbortSignal): Promise<Job> {

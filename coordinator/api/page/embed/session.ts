@@ -79,8 +79,8 @@ export class Problem extends Error {
 }
 
 /** unreachable is all that a browser lets a script know about a network error, or an origin that is not listed. */
-const unreachable = () => new Problem(`there is no answer from ${server}. The connection has failed, or its ` +
-  `operator has not listed ${location.origin} in origins`);
+const unreachable = () => new Problem(`there is no answer from ${server}. The connection has failed, its ` +
+  `operator has not listed ${location.origin} in origins, or the path is not one that other pages can call`);
 
 /** request is fetch for a path or URL of the server, with the token. It forgets a token that has ended. */
 export async function request(path: string, options: RequestInit = {}, anonymous = false): Promise<Response> {
