@@ -21,10 +21,11 @@ const rowColumn = "row"
 
 // axis is one thing that varies: an Each, or a table. The rows of a sweep are all combinations of their choices.
 type axis struct {
-	columns []string
-	choices []choice
-	source  string // id of the sweep whose rows the choices are
-	isNamed bool   // the user has chosen the tags
+	columns    []string
+	choices    []choice
+	source     string // id of the sweep whose rows the choices are
+	sourceRows []int  // of that sweep
+	isNamed    bool   // the user has chosen the tags
 }
 
 type choice struct {
@@ -50,11 +51,13 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 	}
 	isInput := e.definition.Input(name) != nil
 	if ref, isSweep := strings.CutPrefix(usertext.Trim(each.Text), "sweep:"); isSweep && isInput {
-		return e.readSource(ctx, name, ref)
+		return e.readSource(ctx, name, ref, each.Where)
 	}
 
 	texts, err := each.Values, error(nil)
 	switch {
+	case each.Where != "":
+		err = errors.New(`"where" is only for the rows of a sweep`)
 	case each.Text != "" && len(texts) > 0:
 		err = errors.New("give either a text or a list of values")
 	case each.Text != "":
@@ -79,7 +82,7 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 }
 
 // readSource adds a row for each row of another sweep. Different results of one sweep stay together.
-func (e *expansion) readSource(ctx context.Context, input, ref string) error {
+func (e *expansion) readSource(ctx context.Context, input, ref, where string) error {
 	name, result, _ := strings.Cut(ref, "/")
 	var source *outline
 	record, err := e.service.find(ctx, e.caller, name, auth.ReadJob)
@@ -98,18 +101,24 @@ func (e *expansion) readSource(ctx context.Context, input, ref string) error {
 		return nil
 	}
 
+	rows, err := parsePositions(where, source.Len())
+	if err != nil {
+		e.add(input, where, err.Error())
+		return nil
+	}
+
 	id := source.Record.Id
 	i := slices.IndexFunc(e.axes, func(a *axis) bool {
-		return a.source == id && len(a.choices) == source.Len() &&
+		return a.source == id && slices.Equal(a.sourceRows, rows) &&
 			!slices.ContainsFunc(a.choices[0].cells, func(it item) bool { return it.Result == result })
 	})
 	if i < 0 {
-		i, e.axes = len(e.axes), append(e.axes, &axis{source: id, choices: make([]choice, source.Len())})
+		i, e.axes = len(e.axes), append(e.axes, &axis{source: id, sourceRows: rows, choices: make([]choice, len(rows))})
 	}
 	a := e.axes[i]
 	a.columns = append(a.columns, input)
-	for row := range a.choices {
-		c := &a.choices[row]
+	for n, row := range rows {
+		c := &a.choices[n]
 		c.tag = source.Name(row)
 		c.cells = append(c.cells, item{Text: c.tag, Sweep: id, Row: uint32(row), Result: result})
 	}

@@ -29,9 +29,13 @@ func (s *Sheet) groupFailures() []failure {
 	if c := s.Record.Counts; c.GetFailed()+c.GetHeld() == 0 {
 		return nil
 	}
+	return s.failuresOf(allRows(s.Len()))
+}
+
+func (s *Sheet) failuresOf(selected []int) []failure {
 	var groups [][]int
 	places := map[string]int{}
-	for i := range s.rows {
+	for _, i := range selected {
 		r := s.Row(i)
 		if r.Phase != uws.Error && r.Phase != uws.Held {
 			continue

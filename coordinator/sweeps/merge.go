@@ -95,8 +95,8 @@ func (m *merger) alignColumns() error {
 		return slices.DeleteFunc(slices.Sorted(slices.Values(names)), isResource)
 	}
 	if !slices.Equal(essential(old), essential(asked)) {
-		return fmt.Errorf("%w: the sweep %s varies %s, and not %s; choose another name, or delete it first",
-			ErrDiffers, m.old.Record.Name, strings.Join(old, ", "), strings.Join(asked, ", "))
+		return fmt.Errorf("%w: the sweep %s %s; choose another name, or delete it first",
+			ErrDiffers, m.old.Record.Name, otherColumns(old, asked))
 	}
 	m.next.Columns = slices.Clone(old)
 	for _, name := range asked {
@@ -115,6 +115,16 @@ func (m *merger) alignColumns() error {
 	}
 	maps.Copy(m.next.Folders, m.asked.Folders)
 	return nil
+}
+
+func otherColumns(old, asked []string) string {
+	switch {
+	case len(old) == 0:
+		return "varies nothing, as for a single job with a name, and this submit varies " + strings.Join(asked, ", ")
+	case len(asked) == 0:
+		return "varies " + strings.Join(old, ", ") + ", so a single job cannot have its name"
+	}
+	return "varies " + strings.Join(old, ", ") + ", and not " + strings.Join(asked, ", ")
 }
 
 // cellsOf returns the cells of a row of another plan in the columns of next.

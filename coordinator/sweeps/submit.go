@@ -121,6 +121,7 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 	if err := m.merge(r.Replace); err != nil {
 		return nil, err
 	}
+	m.change.Where = m.askedRows()
 	if old != nil && r.Key != "" && r.Key == old.plan.Key && !r.DryRun {
 		return s.repeated(ctx, p, old, &m.change)
 	}
@@ -161,7 +162,7 @@ func (s *Service) repeated(
 		return nil, command.ErrKeyConflict
 	}
 	first := sheet.plan.Change
-	first.Version = sheet.Record.DefinitionVersion
+	first.Version, first.Where = sheet.Record.DefinitionVersion, change.Where
 	return &first, s.describe(ctx, p, sheet.Record.Id, &first)
 }
 

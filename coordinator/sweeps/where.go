@@ -23,13 +23,18 @@ var conditionPattern = regexp.MustCompile(`^([^<>=!]+)(<=|>=|!=|==|[<>=])(.*)$`)
 // Select returns the rows for which all conditions are true, in their order. A condition is NAME=VALUE, NAME<VALUE or
 // NAME>VALUE, also with <=, >= and !=. NAME is a column, or row, phase, reason, failure, job, site or core_seconds.
 // Numbers and sizes are compared by their value. An empty cell is neither less nor greater than anything.
+// If the first condition lists positions, the rows have its order.
 func (s *Sheet) Select(where []string) ([]int, error) {
 	if len(where) > maxConditions {
 		return nil, fmt.Errorf("%w: at most %d conditions are allowed", command.ErrTooLarge, maxConditions)
 	}
-	rows := make([]int, s.Len())
-	for i := range rows {
-		rows[i] = i
+	positions := ""
+	if len(where) > 0 && strings.HasPrefix(where[0], positionsPrefix) && !conditionPattern.MatchString(where[0]) {
+		positions, where = where[0], where[1:]
+	}
+	rows, err := parsePositions(positions, s.Len())
+	if err != nil {
+		return nil, fmt.Errorf("%w: the condition %.100q: %w", command.ErrInvalid, positions, err)
 	}
 	for _, text := range where {
 		isTrue, err := s.condition(text)

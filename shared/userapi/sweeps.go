@@ -35,6 +35,8 @@ type Each struct {
 	// for each row of that sweep.
 	Text   string `json:"text,omitempty"`
 	Values Texts  `json:"values,omitempty"`
+	// Where takes only some rows of the sweep in Text. It is the Where of a SweepChange.
+	Where string `json:"where,omitempty"`
 }
 
 // RowsTable has one row of a sweep in each line. Its columns are parameters, inputs, resources, and "row" for names.
@@ -84,6 +86,9 @@ type SweepChange struct {
 	Replaced int      `json:"replaced"` // they differed, and get new jobs
 	Kept     int      `json:"kept"`     // completed, or on their way
 	Notes    []string `json:"notes,omitempty"`
+
+	// Where is a condition that selects the rows of a submit. It is absent if it would be too long for a URL.
+	Where string `json:"where,omitempty"`
 
 	// First are the first rows, after a dry run.
 	First []SweepRow `json:"first,omitempty"`

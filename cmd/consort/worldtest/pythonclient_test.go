@@ -33,7 +33,7 @@ func TestPythonClient(t *testing.T) {
 		"-p", "no:cacheprovider", "-W", "error::consort.ConsortWarning", testenv.RepositoryPath("shared/python/tests"))
 	cmd.Env = append(os.Environ(), "CONSORT_SERVER="+s.url, "CONSORT_TOKEN="+aliceToken,
 		"CONSORT_PROGRAM="+s.programs.Consort, "HOME="+t.TempDir(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*",
-		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+		"PIP_NO_INDEX=1", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", "CONSORT_OPERATOR_TOKEN="+operatorToken)
 	if *soak {
 		cmd.Env = append(cmd.Env, "CONSORT_NOTEBOOK_ROWS=200")
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/gofiber/fiber/v2"
@@ -39,7 +40,7 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
 			With(byCursor, byLimit).Gives(userapi.SweepList{}),
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
-			With(byWait, byVersion).Gives(userapi.Sweep{}),
+			With(byWait, byVersion, where).Gives(userapi.Sweep{}),
 		route.New("GET /sweeps/:name/rows", "listRows", h.listRows, "List the rows of a sweep").
 			With(where, byCursor, route.Whole("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
 			Gives(userapi.SweepRows{}),
@@ -169,6 +170,13 @@ func (h *Handlers) getSweep(c *fiber.Ctx) error {
 	if view.Reason == "" && view.Counts.Running == 0 {
 		view.Reason = h.whyQueued(c, sheet)
 	}
+	if c.Query("where") != "" {
+		rows, err := selectRows(c, sheet)
+		if err != nil {
+			return err
+		}
+		sheet.Narrow(&view, rows)
+	}
 	return c.JSON(view)
 }
 
@@ -217,6 +225,7 @@ func (h *Handlers) listRows(c *fiber.Ctx) error {
 		return err
 	}
 
+	slices.Sort(rows) // for the cursor
 	list, columns := userapi.SweepRows{Rows: []userapi.SweepRow{}}, sheet.Columns()
 	for _, i := range rows {
 		if int64(i) < from {

@@ -2,6 +2,7 @@ import concurrent.futures
 import datetime
 import inspect
 import math
+import os
 import pydoc
 import signal
 import subprocess
@@ -199,3 +200,41 @@ def test_collection(c):
     assert (files.save("here") / "out/000001.dat").read_text() == "000001\n"
     with pytest.raises(consort.ConsortError, match="is a collection"):
         files.bytes()
+    (Path("here") / "out/000002.dat").write_text("mine")
+    for result, folder in (files, "here"), (files["out/000002.dat"], "here/out"):
+        with pytest.raises(FileExistsError, match="000002.dat .*replace=True"):
+            result.save(folder)
+    assert Path("here/out/000002.dat").read_text() == "mine"
+    assert (files.save("here", replace=True) / "out/000002.dat").read_text() == "000002\n"
+    assert files["out/000001.dat"].save("here/out/000002.dat").read_text() == "000001\n"
+
+
+def publish(version, script):
+    Path(version).mkdir()
+    Path(version, "run.sh").write_text(script)
+    Path(version, "definition.toml").write_text(f"""
+        format = 2
+        name = "versions"
+        version = "{version}"
+        title = "A test"
+        files = ["run.sh"]
+        run = {{ command = ["/bin/sh", "{{script}}"], script = "run.sh" }}
+        resources = {{ memory = {{ default = "64 MiB", min = "16 MiB", max = "1 GiB" }} }}
+        output = [{{ name = "out", main = true, file = "out", content_type = "text/plain" }}]
+    """)
+    operator = ["--token", os.environ["CONSORT_OPERATOR_TOKEN"]]
+    subprocess.run([os.environ["CONSORT_PROGRAM"], *operator, "definition", "publish", version], check=True)
+
+
+def test_new_version(c, name):
+    publish("1.0.0", "echo one >out")
+    old = c["versions"]
+    first = old(name=name)
+    publish("2.0.0", "echo 'Error: bad chi2'; echo RuntimeWarning >&2; exit 2")
+    assert old(name=name + "-2")["out"].text() == "one\n"
+    with pytest.warns(consort.ConsortWarning, match="has version 1.0.0 .* 2.0.0, add replace=True"):
+        assert c["versions"](name=name).id == first.id
+
+    both = r"(?s)(code|status) 2\b.*its stdout:\n  Error: bad chi2\n.*its stderr:\n  RuntimeWarning"
+    with pytest.raises(consort.Failed, match=both):
+        c["versions"](name=name, replace=True).wait()

@@ -56,7 +56,8 @@ def test_starts_a_login_when_the_saved_one_has_ended():
             browser = requests.Session()
             browser.headers["Origin"] = SERVER
             browser.post(SERVER + "/login", {"token": TOKEN}).raise_for_status()
-            assert code in browser.get(page).text
+            shown = browser.get(page).text
+            assert code in shown and "consort.connect()" in shown
             browser.post(SERVER + "/login/program", dict(parse_qsl(urlsplit(page).query))).raise_for_status()
             assert p.communicate(timeout=MINUTES)[0] == "alice\n"
         finally:

@@ -58,7 +58,7 @@ with provisionalcompleter():
     notebook.cells.append(nbformat.v4.new_code_cell(completions))
     outputs = execute(notebook)
 
-    table = c.sweep("scan").table()
+    table = c.sweep("periods").table()
     assert len(table) == ROWS and all(table["period"] > 0)
     assert f"Table length={ROWS}" in result(outputs[0])["text/html"]
     shown = "\n".join(output.get("data", {}).get("text/html", "") for cell in outputs[1:] for output in cell)

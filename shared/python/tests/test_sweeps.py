@@ -17,19 +17,26 @@ def test_table_and_second_run(c, name):
     sweep = cell(c, range(1, 3))
     first = sweep.table()
     assert list(first["oversampling"]) == [1, 2] and first["period"].unit == u.yr
-    assert sweep.job("2").values["period"] == first["period"][1]
+    assert sweep.job(2).values["period"] == first["period"][1]
 
     assert list(cell(consort.connect(), "1..3").table()["job"][:2]) == list(first["job"])
-    assert len(sweep.table()) == 3 and len(c.sweep(name).table("oversampling>2")) == 1
+    assert len(sweep.table()) == 2 and len(c.sweep(name).table("oversampling>2")) == 1
     with pytest.raises(consort.Refused, match="max_period.*replace=True"):
         cell(c, "1..3", max_period=50)
 
+    assert list(sweep["peak"].table()["row"]) == ["1", "2"]
+    sweep = c.sweep(name)
     assert list(sweep["peak"].table()["row"]) == ["1", "2", "3"]
     assert sweep["result"].save("out")["3"] == Path("out/3/summary.txt")
     assert "best period" in Path("out/3/summary.txt").read_text()
+    Path("out/3/summary.txt").write_text("mine")
+    with pytest.raises(FileExistsError):
+        sweep["result"].save("out")
+    assert "best period" in sweep["result"].save("out", replace=True)["3"].read_text()
     assert len(Table.read(sweep.save("scan.fits"))) == 3
 
 
+@pytest.mark.filterwarnings("ignore:.*get a default")
 def test_files_rows_and_chains(c, name):
     for night in "ab":
         Path(f"{night}.txt").write_text(night)
@@ -50,6 +57,7 @@ def test_files_rows_and_chains(c, name):
     assert [path.read_text() for path in in_memory["answer"].save("out").values()] == ["done\n1", "done\nt\n2"]
 
 
+@pytest.mark.filterwarnings("ignore:.*get a default")
 def test_pandas(c, name):
     frame = pandas.DataFrame({"time": [1.5, 2.5], "n": [1, 2]})
     rows = pandas.DataFrame({"text": ["a", None], "seconds": [None, 0.0]})
@@ -91,3 +99,26 @@ def test_cancel(c, name):
 def test_refused(c, name, given, error, message):
     with pytest.raises(error, match=message):
         c["probe"].sweep(name=name, **given)
+
+
+@pytest.mark.filterwarnings("ignore:.*such rows stay in it", "ignore:.*has no row for")
+def test_call_has_only_its_rows(c, name):
+    def cell(*rows):
+        known = {"a": {}, "b": {}, "bad": {"fail": True}, "endless": {"seconds": 3600}}
+        lines = [{"row": row, "text": row, "fail": False, "seconds": 0, **known[row]} for row in rows]
+        return c["probe"].sweep(name=name, rows=lines)
+
+    with pytest.raises(consort.Failed, match="1 of 2 completed"):
+        cell("a", "bad").table()
+    cell("endless")
+    sweep = cell("b", "a")
+    assert list(sweep.table()["row"]) == ["b", "a"] and sweep.result(MINUTES).phase == "COMPLETED"
+    assert set(sweep["answer"].save("out")) == {"a", "b"} and len(c.sweep(name).rows()) == 4
+
+    after = c["probe"].sweep(name=name + "-2", each={"input": sweep["answer"]})
+    assert list(after.table()["row"]) == ["b", "a"] and after.job("b")["answer"].text() == "done\ndone\nb\n"
+    with pytest.raises(ValueError, match="also has rows of other calls"):
+        c["kinds"](any=sweep["answer"])
+    with pytest.raises(consort.Refused, match="so a single job cannot have its name"):
+        c["probe"](name=name)
+    c.sweep(name).abort()

@@ -35,3 +35,22 @@ def test_without_header():
 def test_no_table(data):
     with pytest.raises(consort.ConsortError, match="cannot read it as a table"):
         _tables.read(data, "it")
+
+
+def test_numbers_as_names():
+    table = _tables.read(b"name,3.6,4.5\n6,1,2\n7,3,4\n", "it")
+    assert table.colnames == ["name", "3.6", "4.5"] and len(table) == 2
+    with pytest.warns(consort.ConsortWarning, match="first line is read as names"):
+        assert _tables.read(b"name,3.6,4.5\nM 31,1,2\n", "it", "text/csv").colnames == ["name", "3.6", "4.5"]
+    with pytest.warns(consort.ConsortWarning, match="first line is read as data"):
+        assert len(_tables.read(b"M 32,3.6,4.5\nM 31,1,2\n", "it", "text/plain")) == 2
+
+
+def test_one_column():
+    assert list(_tables.read(b"target name\nM 31\nM 33\n", "it", "text/csv")["target name"]) == ["M 31", "M 33"]
+
+
+@pytest.mark.parametrize("data", [b"1,5;2,25\n3,5;4,25\n", b"a;b\n1,5;2,25\n", b"a,b\nd,Jy\n1,2\n3,4\n"])
+def test_numbers_that_stay_text(data):
+    with pytest.warns(consort.ConsortWarning, match="are text, not numbers"):
+        assert len(_tables.read(data, "it").colnames) == 2

@@ -72,6 +72,9 @@ func (h *Handlers) getForm(c *fiber.Ctx) error {
 		return err
 	}
 	filled := slices.DeleteFunc(query, f.isEmptyCell).Form()
+	for _, in := range f.code.Inputs { // an address must not choose a file of the user for the programs
+		filled.TakeAll(in.Name + ".file")
+	}
 	if err := f.takeEarlier(filled, "from"); err != nil {
 		return err
 	}

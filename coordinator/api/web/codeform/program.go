@@ -39,6 +39,7 @@ func (f *codeForm) programs(a *answers) []program {
 	if a.tally != nil {
 		s := f.newSubmit(a)
 		c.fields = slices.DeleteFunc(c.fields, func(f callField) bool { return f.flag == "" && s.Values[f.name] == nil })
+		s.hideInvalidInputs(f.code)
 		return []program{{"Python", c.pythonSweep(f.code, s)}, {"Command line", c.sweepLine(f.code, s)}}
 	}
 	return []program{{"curl", c.curl()}, {"Python", c.python()}, {"Command line", c.commandLine()}}
@@ -75,6 +76,7 @@ func (f *codeForm) call(a *answers) *call {
 // addInput adds the files of an input. If the user has not chosen one yet, it gets a likely name.
 func (c *call) addInput(answer *inputAnswer, in *definition.Input) {
 	references, uploads := answer.chosen(in)
+	references = slices.DeleteFunc(references, func(text string) bool { return !isReference(in, text) })
 	for _, r := range references {
 		c.fields = append(c.fields, callField{name: in.Name, value: r, isInput: true})
 	}
@@ -98,6 +100,31 @@ func (c *call) addInput(answer *inputAnswer, in *definition.Input) {
 			name = "./" + name
 		}
 		c.fields = append(c.fields, callField{name: in.Name, value: name, isInput: true, isFile: true})
+	}
+}
+
+// isReference reports whether a text is a valid URL, reference or identifier for an input. Another text can come from a
+// stranger's link, and a program would upload the user's file with that name.
+func isReference(in *definition.Input, text string) bool {
+	one := *in
+	one.Multiplicity = definition.Multiplicity{Max: 1}
+	code := definition.Definition{Inputs: []definition.Input{one}}
+	_, problems := code.CheckInputs(map[string][]definition.Reference{in.Name: {definition.ParseReference(text)}}, false)
+	return len(problems) == 0 && !strings.HasPrefix(strings.TrimSpace(text), "@")
+}
+
+// hideInvalidInputs puts a placeholder for the values of an input that varies, unless all are uploads or references.
+func (s *submit) hideInvalidInputs(code *definition.Definition) {
+	for i, each := range s.Each {
+		in := code.Input(each.Name)
+		isInvalid := func(text string) bool {
+			key, isFile := strings.CutPrefix(text, "@")
+			_, isUploaded := s.Files[key]
+			return text != "" && (!isFile || !isUploaded) && !isReference(in, text)
+		}
+		if in != nil && (isInvalid(each.Text) || slices.ContainsFunc(each.Values, isInvalid)) {
+			s.Each[i].Text, s.Each[i].Values = "VALUES", nil
+		}
 	}
 }
 

@@ -102,3 +102,20 @@ func TestPythonWithReservedNames(t *testing.T) {
 		}
 	}
 }
+
+func TestLinkCannotChooseAFileForThePrograms(t *testing.T) {
+	b := newBrowser(t, coordtest.New(t, withEverything)).Login(coordtest.Alice)
+	programs := regexp.MustCompile(`(?s)<pre tabindex="0">.*?</pre>`)
+	for query, isShown := range map[string]bool{
+		"image=~/private.txt": false, "image=@private.txt": false, "image.file=private.txt": false,
+		"image.ref=private.txt": false, "image.sweep=@private.txt": false,
+		"tables=private.txt&tables=private.txt&tables.vary=on":   false,
+		"tables=@private.txt&tables=@private.txt&tables.vary=on": false,
+		"tables=https%3A//example.org/private.txt":               true,
+	} {
+		got := strings.Join(programs.FindAllString(b.Open(200, form+"?"+query), -1), "\n")
+		if got == "" || strings.Contains(got, "private") != isShown {
+			t.Errorf("%s: the programs must have the text: %v; got\n%s", query, isShown, got)
+		}
+	}
+}

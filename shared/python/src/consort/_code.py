@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import inspect
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _describe, _request
-from ._errors import printable, warn
-from ._http import Json
+from ._errors import Refused, printable, warn
+from ._http import Json, path
 from ._job import Job
 from ._submit import SweepFiles, submit_job, submit_sweep
 from ._sweep import Sweep
@@ -57,7 +58,7 @@ class Code:
         self._warn_of_own_arguments(params, name=name, settings=settings, replace=replace, reuse=reuse)
         if name is not None:  # a sweep of one row: the server keeps its name, and compares its values
             request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
-            return Sweep(self._client, self._submit(request, [values, params or {}], {}, [{"row": "job"}])).job("job")
+            return self._submit(request, [values, params or {}], {}, [{"row": "job"}]).job("job")
         if replace:
             raise TypeError("replace=True needs the name= of the job to replace")
 
@@ -82,38 +83,50 @@ class Code:
 
         each: values by name, such as {"seed": range(50), "a": "lin:1:2:11"}. There is a row for each combination.
         rows: a table with a line for each row. A column "row" has their names.
-        replace: rows whose values differ from those of an earlier call run again.
+        replace: rows whose values differ from those of an earlier call run again, also for another version of the code.
 
+        The sweep that is returned has only the rows of this call. client.sweep(name) has those of earlier calls, too.
         The other arguments are those of a single job, and apply to all rows.
         """
         self._warn_of_own_arguments(
             params, name=name, each=each, rows=rows, settings=settings, replace=replace, reuse=reuse
         )
         request = {"name": name, "replace": replace, "reuse": reuse, "settings": _request.settings(settings)}
-        return self._client._watched(
-            Sweep(self._client, self._submit(request, [values, params or {}], each or {}, rows))
-        )
+        return self._client._watched(self._submit(request, [values, params or {}], each or {}, rows))
 
     def _submit(
         self, request: Json, fixed: list[Mapping[str, object]], each: Mapping[str, object], rows: object
-    ) -> Json:
+    ) -> Sweep:
         files = SweepFiles()
         values = {name: files.texts(items) for name, items in self._fields.values(*fixed).items()}
-        request = {**request, "definition": self._reference, "values": values, "each": []}
+        request = {**request, "definition": self._version_for(request), "values": values, "each": []}
         for name, given in each.items():
             varied = self._fields.each(name, given)
             if not varied:
                 raise ValueError(f"each[{name!r}] has no values")
-            choice = {"text": varied} if isinstance(varied, str) else {"values": files.texts(varied)}
+            choice = varied if isinstance(varied, dict) else {"values": files.texts(varied)}
             request["each"].append({"name": name, **choice})
         if rows is not None:
             columns, lines = self._fields.rows(rows)
             request["rows"] = {"columns": columns, "rows": [{"cells": files.texts(line)} for line in lines]}
 
-        info = submit_sweep(self._client._connection, request, files)
+        change = submit_sweep(self._client._connection, request, files)
+        info = change["sweep"]
         if info["definitionVersion"] != self.version:
-            warn([f"{info['name']} has version {info['definitionVersion']} of {self.name}, not {self.version}"])
-        return info
+            has = f"{info['name']} has version {info['definitionVersion']} of {self.name}"
+            warn([f"{has}; to run it again with version {self.version}, add replace=True"])
+        sweep = Sweep(self._client, info, change.get("where", ""))
+        if change["new"] + change["again"] + change["kept"] < info["counts"]["rows"]:  # it may have other rows
+            sweep._refresh()
+        return sweep
+
+    def _version_for(self, request: Json) -> str:
+        """Return the version of this object, unless a sweep with the name exists and is to keep its own."""
+        if not request["replace"]:
+            with contextlib.suppress(Refused):  # there is none; the submit reports other reasons
+                self._client._connection.get(path("sweeps", request["name"]))
+                return self._reference
+        return f"{self.name}@{self.version}"
 
     def _warn_of_own_arguments(self, params: Mapping[str, object] | None, **own: object) -> None:
         passed = {name.lower() for name in params or {}}

@@ -9,7 +9,7 @@ from typing import BinaryIO
 
 import requests
 
-from ._errors import ConsortError, Damaged
+from ._errors import ConsortError, Damaged, printable
 from ._files import Content
 from ._http import Connection, Json, Temporary
 from ._progress import Meter
@@ -25,7 +25,7 @@ def below(folder: Path, path: str) -> Path:
     return folder.joinpath(*parts)
 
 
-def save(connection: Connection, target: str, file: Json, path: Path) -> None:
+def save(connection: Connection, target: str, file: Json, path: Path, replace: bool) -> None:
     """Download to a path, unless the file is there. It has a temporary name until it has been checked."""
     if (
         path.is_file()
@@ -33,6 +33,8 @@ def save(connection: Connection, target: str, file: Json, path: Path) -> None:
         and Content(path, file["size"]).sha256() == file["sha256"]
     ):
         return
+    if not replace and os.path.lexists(path):
+        raise FileExistsError(printable(f"{path} exists with other content; use replace=True, or another folder"))
     path.parent.mkdir(parents=True, exist_ok=True)
     part = part_path(path, file["sha256"])
     try:

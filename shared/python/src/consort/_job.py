@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import re
+import textwrap
 from typing import Any
 
 from ._errors import ConsortError, Failed, printable
@@ -92,20 +94,17 @@ class Job(Task):
         return Status(title, info["phase"], detail, self.url, has_ended=self._has_ended())
 
     def _failure(self) -> Failed:
-        message, log = str(self._status()), ""
-        with contextlib.suppress(ConsortError):  # the cause matters more, and logs expire
-            stream, log = self._end_of_log()
-        if log:
-            message += f"\nThe end of its {stream}:\n" + "\n".join("  " + line for line in log.split("\n"))
-        return Failed(f"{message}\n{self.url}", self.id, self._info["phase"], self._cause(), log)
-
-    def _end_of_log(self) -> tuple[str, str]:
-        sizes = {log["name"]: log["size"] for attempt in self._info["attempts"][-1:] for log in attempt.get("logs", [])}
-        for stream in ("stderr", "stdout"):
-            if sizes.get(stream):
+        message, attempt, logs = str(self._status()), (self._info["attempts"] or [{}])[-1], []
+        code = attempt.get("exitCode")
+        if code and not re.search(rf"(code|status) {code}\b", message):
+            message += f" (exit code {code})"
+        sizes = {log["name"]: log["size"] for log in attempt.get("logs", [])}
+        for stream in filter(sizes.get, ("stdout", "stderr")):
+            with contextlib.suppress(ConsortError):  # the cause matters more, and logs expire
                 text = self._log(stream, max(0, sizes[stream] - _LOG_BYTES))
-                return stream, printable("\n".join(text.splitlines()[-_LOG_LINES:]))
-        return "", ""
+                logs.append(printable("\n".join(text.splitlines()[-_LOG_LINES:])))
+                message += f"\nThe end of its {stream}:\n" + textwrap.indent(logs[-1], "  ")
+        return Failed(f"{message}\n{self.url}", self.id, self._info["phase"], self._cause(), "\n".join(logs))
 
 
 def _plain(value: Json) -> Any:

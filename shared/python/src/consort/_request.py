@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
+import numbers
 import re
 from collections.abc import Mapping
 from typing import Any, Union
 
 from . import _files, _tables, _values
-from ._errors import suggestion
+from ._errors import suggestion, warn
 from ._files import Upload
 from ._http import Json
 from ._job import Job
@@ -55,26 +56,28 @@ class Fields:
             values[spec["name"]] = _items(spec, value)
         return {name: items for name, items in values.items() if items}
 
-    def each(self, name: str, values: Any) -> str | list[Item]:
-        """Return the values of the rows for one name, or a text that the server expands."""
+    def each(self, name: str, values: Any) -> Json | list[Item]:
+        """Return the values of the rows for one name, or what the server expands."""
         spec = self.find(name)
         if isinstance(values, Sweep):
             values = values["result"]
         if isinstance(values, SweepResult):
-            return values.reference
+            return {"text": values.reference, "where": values.sweep._where}
         if isinstance(values, str) and ("from" not in spec or values.startswith("sweep:")):
-            return values
+            return {"text": values} if values else []
         if not _values.is_sequence(values) or _files.is_one_file(values) or isinstance(values, Job):
             raise TypeError(f"each[{name!r}] must be a list of values, such as sorted(Path().glob('*.fits')) for files")
-        return [_cell(spec, value) for value in _values.elements(values)]
+        return [line[0] for line in _lines([spec], [_values.elements(values)], f"each[{name!r}]")]
 
     def rows(self, table: Any) -> tuple[list[str], list[list[Item]]]:
         """Return the columns and the cells of a table, a dictionary of columns, or a list of dictionaries."""
         columns = _columns(table)
         if len({len(column) for column in columns.values()}) > 1:
             raise ValueError("the columns of rows have different lengths")
+        if unnamed := [name for name in columns if not isinstance(name, str)]:
+            raise TypeError(f"the columns of rows need the names of parameters or inputs, not {unnamed[0]!r}")
         specs = [{"name": name} if name.lower() == "row" else self.find(name) for name in columns]
-        return list(columns), [list(map(_cell, specs, line)) for line in zip(*columns.values())]
+        return list(columns), _lines(specs, list(columns.values()), "rows")
 
 
 def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
@@ -84,7 +87,10 @@ def settings(given: Mapping[str, object] | None) -> dict[str, list[str]]:
 
 def _columns(table: Any) -> dict[str, list[Any]]:
     if is_a(table, "pandas.DataFrame"):
-        return {name: list(table[name].astype(object).where(table[name].notna(), None)) for name in table}
+        has_names = any(str(name).lower() == "row" for name in table.index.names)
+        table = dict((table.reset_index([n for n in table.index.names if n]) if has_names else table).items())
+    elif is_a(table, "numpy.ndarray") and table.dtype.names:
+        table = {name: table[name] for name in table.dtype.names}
     if _tables.is_table(table):
         table = table.columns
     if isinstance(table, Mapping) and all(map(_values.is_sequence, table.values())):
@@ -95,8 +101,29 @@ def _columns(table: Any) -> dict[str, list[Any]]:
     raise TypeError("rows must be a table, a dictionary of columns or a list of dictionaries")
 
 
+def _lines(specs: list[Json], columns: list[list[Any]], argument: str) -> list[list[Item]]:
+    """Return the cells of each row. An empty cell is not given; there is one warning for all that get a default."""
+    lines: list[list[Item]] = []
+    defaults: dict[int, str] = {}  # by row: the first name that gets one
+    for number, values in enumerate(zip(*columns), 1):
+        lines.append([])
+        for spec, value in zip(specs, values):
+            is_empty = _values.is_missing(value) or _values.is_nan(value)
+            if is_empty and spec.get("default") not in (None, "", []):
+                defaults.setdefault(number, spec["name"])
+            try:
+                lines[-1].append("" if is_empty else _cell(spec, value))
+            except (TypeError, ValueError) as error:
+                error.args = (f"{error} (row {number} of {argument})",)
+                raise
+    if defaults:
+        count, (number, name) = f"{len(defaults)} of {len(lines)}", min(defaults.items())
+        warn([f"{argument}: {count} rows get a default for a missing value, such as {name} in row {number}"])
+    return lines
+
+
 def _cell(spec: Json, value: object) -> Item:
-    items = _items(spec, value.decode() if is_a(value, "numpy.bytes_") and isinstance(value, bytes) else value)
+    items = _items(spec, value)
     if len(items) > 1:
         raise ValueError(f"{spec['name']}: a row can have only one value of it, not {len(items)}")
     return items[0] if items else ""
@@ -109,10 +136,17 @@ def _items(spec: Json, value: Any) -> list[Item]:
         return list(_values.texts(spec, value))
     if isinstance(value, (Job, Sweep)):
         value = value["result"]
+    if isinstance(value, SweepResult):
+        value.sweep._check_is_whole(spec["name"])
     if isinstance(value, (Result, SweepResult)):
         return [value.reference]
-    if _values.is_missing(value):
+    if _values.is_missing(value) or _values.is_nan(value):
         return []
+    if is_a(value, "numpy.bytes_"):  # a text of a FITS table, not the content of a file
+        value = value.decode()
+    if "id" in spec["from"] and isinstance(value, numbers.Real) and not isinstance(value, bool):
+        [value] = _values.texts({"name": spec["name"], "type": "long"}, value)
+        return [value.removesuffix(".0")]
     if isinstance(value, (str, int)) and (value == "" or _REFERENCE.match(str(value)) or "id" in spec["from"]):
         return [str(value)]
     if _values.is_sequence(value) and not _files.is_one_file(value) and not isinstance(value, bytearray):

@@ -50,17 +50,18 @@ class Result:
     def table(self, **options: Any) -> Any:
         """Return an astropy.table.Table from VOTable, FITS, ECSV, CSV or text. Options go to Table.read."""
         _tables.table_class()  # before the wait
-        return _tables.read(self.bytes(), self.reference, **options)
+        return _tables.read(self.bytes(), self.reference, self._file().get("contentType", ""), **options)
 
-    def save(self, path: str | os.PathLike[str] = ".") -> Path:
+    def save(self, path: str | os.PathLike[str] = ".", *, replace: bool = False) -> Path:
         """Write it to a path, or into a folder that exists or ends with "/". Return where it is.
 
-        A file with other content is replaced. A collection is always written into a folder.
+        A collection is always written into a folder. There, the code has chosen the names, so a file with other content
+        raises FileExistsError, unless `replace` is true. A file that `path` names is replaced.
         """
         file, place = self._file(), Path(path).expanduser()
         if place.is_dir() or file.get("collection") or os.fspath(path).endswith(("/", os.sep)):
-            return save_into(self.job._connection, self.job.id, file, place)
-        _download.save(self.job._connection, _target(self.job.id, file), file, place)
+            return save_into(self.job._connection, self.job.id, file, place, replace)
+        _download.save(self.job._connection, _target(self.job.id, file), file, place, replace=True)
         return place
 
     def files(self) -> dict[str, Result]:
@@ -117,11 +118,11 @@ def _target(job: str, file: Json) -> str:
     return str(start[start.rindex("/rest/") :] + middle + end)
 
 
-def save_into(connection: Connection, job: str, file: Json, folder: Path) -> Path:
+def save_into(connection: Connection, job: str, file: Json, folder: Path, replace: bool) -> Path:
     """Write a result into a folder. Return the path of the file, or of the folder that has the collection."""
     if not file.get("collection"):
         place = _download.below(folder, (file.get("fileName") or file.get("path") or file["id"]).rpartition("/")[2])
-        _download.save(connection, _target(job, file), file, place)
+        _download.save(connection, _target(job, file), file, place, replace)
         return place
 
     root = folder
@@ -130,5 +131,5 @@ def save_into(connection: Connection, job: str, file: Json, folder: Path) -> Pat
         for empty in page.get("folders", []):
             _download.below(folder, empty).mkdir(parents=True, exist_ok=True)
         for member in page["members"]:
-            _download.save(connection, _target(job, member), member, _download.below(folder, member["path"]))
+            _download.save(connection, _target(job, member), member, _download.below(folder, member["path"]), replace)
     return root

@@ -124,7 +124,7 @@ def submit_sweep(connection: Connection, request: Json, files: SweepFiles) -> Js
     files.send(connection, request["name"])
     change = _post_sweep(connection, request)
     warn(f"{request['name']}: {note}" for note in change.get("notes", []))
-    return dict(change["sweep"])
+    return change
 
 
 def _post_sweep(connection: Connection, request: Json) -> Json:

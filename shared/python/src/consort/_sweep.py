@@ -7,7 +7,7 @@ import os
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
 import requests
@@ -20,6 +20,9 @@ from ._progress import Progress, Status
 from ._result import save_into
 from ._task import Task
 
+if TYPE_CHECKING:
+    from ._client import Client
+
 _COUNTED = ("running", "waiting", "held", "failed", "aborted")
 
 
@@ -30,6 +33,10 @@ class Sweep(Task):
     """
 
     _kind = "sweeps"
+
+    def __init__(self, client: Client, info: Json, where: str = "") -> None:
+        super().__init__(client, info)
+        self._where = where  # selects the rows of the call that has returned it
 
     @property
     def name(self) -> str:
@@ -56,11 +63,12 @@ class Sweep(Task):
 
     def rows(self, where: str | Sequence[str] = ()) -> list[Json]:
         """Return the rows as the JSON API has them at the moment, without waiting."""
-        pages = self._connection.pages(self._path("rows"), where=where, limit=1000)
+        pages = self._connection.pages(self._path("rows"), **self._query(where), limit=1000)
         return [row for page in pages for row in page["rows"]]
 
-    def job(self, row: str) -> Job:
-        """Return the job of a row. Rows get their jobs gradually, so this may wait."""
+    def job(self, row: str | int) -> Job:
+        """Return the job of a row, by its name in the column "row". Rows get their jobs gradually, so this may wait."""
+        row = str(row)
         with contextlib.closing(Progress(unit="row")) as progress:
             while True:
                 self._refresh()
@@ -78,6 +86,18 @@ class Sweep(Task):
 
     def __getitem__(self, name: str) -> SweepResult:
         return SweepResult(self, self._result_name(name))
+
+    def _query(self, where: str | Sequence[str] = ()) -> Json:
+        conditions = [self._where] if self._where else []
+        return {"where": conditions + ([where] if isinstance(where, str) else list(where))}
+
+    def _check_is_whole(self, name: str) -> None:
+        """Refuse to give one job the results of rows that this object does not show."""
+        if self._where and self._connection.get(self._path())["counts"]["rows"] > self._info["counts"]["rows"]:
+            raise ValueError(
+                f"{name}: sweep {self.name} also has rows of other calls, and a job can only get all rows. "
+                f"Give the sweep another name; or, for all rows, write c.sweep({self.name!r})[RESULT]"
+            )
 
     def _finish(self, partial: bool) -> None:
         self._refresh()  # another submit may have added rows
@@ -97,7 +117,7 @@ class Sweep(Task):
             return data
 
         self._finish(partial)
-        query = {"format": form, "where": where, "stack": stack}
+        query = {"format": form, "stack": stack, **self._query(where)}
         return self._connection.send("GET", self._path("table"), read, params=query, timeout=(10, 600))
 
     def _has_ended(self) -> bool:
@@ -126,7 +146,7 @@ class Sweep(Task):
             with contextlib.suppress(ConsortError):
                 first = Job(self._client, self._connection.get(path("jobs", failures[0]["job"])))._failure()
                 lines.append(str(first))
-        lines.append("Submit it again to retry these rows. To do without them, use partial=True.")
+        lines.append("A call that has these rows runs them again. To do without them, use partial=True.")
         return Failed("\n".join(lines), first.job, self._info["phase"], first.cause, first.log)
 
 
@@ -149,8 +169,13 @@ class SweepResult:
         """Wait, and return the tables of all rows as one astropy.table.Table, with the column "row"."""
         return self.sweep._table(where, self._is_partial, self.name)
 
-    def save(self, folder: str | os.PathLike[str], where: str | Sequence[str] = ()) -> dict[str, Path]:
-        """Wait, and write the files as FOLDER/ROW/FILE. Return their paths by the names of the rows."""
+    def save(
+        self, folder: str | os.PathLike[str], where: str | Sequence[str] = (), *, replace: bool = False
+    ) -> dict[str, Path]:
+        """Wait, and write the files as FOLDER/ROW/FILE. Return their paths by the names of the rows.
+
+        A file with other content raises FileExistsError, unless `replace` is true.
+        """
         self.sweep._finish(self._is_partial)
         saved, lacking = {}, []
         for row in self.sweep.rows(where):
@@ -159,7 +184,7 @@ class SweepResult:
                 lacking.append(row["name"])
                 continue
             place = _download.below(Path(folder).expanduser(), row["name"])
-            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place)
+            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place, replace)
         if lacking:
             warn([f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"])
         return saved

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import csv
 import gzip
 import io
+import itertools
 import re
 from typing import Any
 
@@ -19,7 +21,8 @@ _FORMATS = [
     ("ascii.csv", ".csv", ("csv",)),
     ("ascii.tab", ".tsv", ("tsv", "tab-separated")),
 ]
-_NUMBER = re.compile(r"\s*[-+]?\.?\d[\d.,]*([eEdD][-+]?\d+)?\s*")
+_DELIMITERS = {"csv": ",", "tab-separated": "\t"}  # by what a content type has
+_NUMBER = re.compile(r"\s*[-+\u2212]?([.,]?\d[\d.,]*([ed][-+]?\d+)?|nan|inf)\s*", re.IGNORECASE)
 
 
 def is_table(value: object) -> bool:
@@ -35,19 +38,25 @@ def table_class() -> Any:
     return module.Table
 
 
-def read(data: bytes, name: str, **options: Any) -> Any:
+def read(data: bytes, name: str, content_type: str = "", /, **options: Any) -> Any:
     """Read a table. Its first bytes give the format, because codes declare many tables as plain text."""
+    notes: list[str] = []
     try:
-        source, found = _detect(gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data, options)
-        return table_class().read(source, **(options if "format" in options else {**found, **options}))
-    except (ValueError, OSError, IndexError) as error:
+        plain = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
+        source, found = _detect(plain, content_type, options, notes)
+        table = table_class().read(source, **(options if "format" in options else {**found, **options}))
+    except (ValueError, OSError, IndexError, csv.Error) as error:
         reason = str(error).strip().partition("\n")[0] if data.strip() else "it is empty"
         raise ConsortError(
             f"cannot read {name} as a table: {reason}. Give options of Table.read, or use save()"
         ) from error
+    if isinstance(source, list) and found["format"] != "ascii.ecsv" and "converters" not in options:
+        notes += _numbers_as_text(table)
+    warn(f"{name}: {note}" for note in notes)
+    return table
 
 
-def _detect(data: bytes, options: Json) -> tuple[Any, Json]:
+def _detect(data: bytes, content_type: str, options: Json, notes: list[str]) -> tuple[Any, Json]:
     """Return what Table.read takes as a file, and the options for it."""
     if data.startswith(b"SIMPLE  ="):
         return io.BytesIO(data), {"format": "fits"}
@@ -59,18 +68,68 @@ def _detect(data: bytes, options: Json) -> tuple[Any, Json]:
     lines = re.split(r"\r\n?|\n", data.decode(options.get("encoding", "utf-8-sig")))
     if lines[0].startswith("# %ECSV"):
         return lines, {"format": "ascii.ecsv"}
-    first = next((line for line in lines if line.strip() and not line.lstrip().startswith("#")), "")
-    delimiter = max(",;\t", key=first.count)
-    has_header = not any(_NUMBER.fullmatch(cell) for cell in first.split(delimiter))
-    if delimiter not in first or not has_header and delimiter != ";":  # astropy finds names in comments, too
-        return lines, {"format": "ascii"}
-    return lines, {"format": "ascii.basic" if has_header else "ascii.no_header", "delimiter": delimiter, "guess": False}
+    return lines, _layout(lines, content_type, options, notes)
+
+
+def _layout(lines: list[str], content_type: str, options: Json, notes: list[str]) -> Json:
+    """Return the options for text: what separates the cells, and whether the first line has names."""
+    rows = list(itertools.islice((line for line in lines if line.strip() and line.lstrip()[0] != "#"), 20)) or [""]
+    found = max("\t;,", key=lambda mark: _evenness(rows, mark))
+    declared = next((mark for kind, mark in _DELIMITERS.items() if kind in content_type.lower()), None)
+    delimiter = options.get("delimiter") or (found if found in rows[0] else None)
+    if delimiter is None and declared and not all(map(_is_number, rows[-1].split())):
+        delimiter = declared  # one column
+    if delimiter is None:
+        return {"format": "ascii"}
+
+    first, *others = (next(csv.reader([row], delimiter=delimiter[-1], skipinitialspace=True)) for row in rows)
+    numbers = [_is_number(cell) for cell in first]
+    has_header = not any(numbers) or any(
+        cell.strip() and not _is_number(cell) and _are_numbers(others, i) for i, cell in enumerate(first)
+    )
+    is_chosen = options.keys() & {"format", "names", "header_start", "data_start"}
+    if not has_header and delimiter != ";" and any(line.lstrip().startswith("#") for line in lines[:20]):
+        return {"format": "ascii"}  # astropy finds names in comments, too
+    if not has_header and not all(numbers) and not is_chosen:
+        if "header=absent" not in content_type and declared:
+            notes.append('its first line is read as names; if it is data, add format="ascii.no_header"')
+            has_header = True
+        else:
+            notes.append('its first line is read as data; if it has the names, add format="ascii.csv"')
+    return {"format": "ascii.basic" if has_header else "ascii.no_header", "delimiter": delimiter, "guess": False}
+
+
+def _evenness(rows: list[str], mark: str) -> tuple[bool, int]:
+    """Rank a delimiter: first by whether all lines have it equally often. A comma can be a decimal one."""
+    counts = [re.sub('"[^"]*"', "", row).count(mark) for row in rows]
+    is_even = min(counts) == max(counts) > 0
+    return is_even, 0 if is_even else counts[0]
+
+
+def _is_number(cell: str) -> bool:
+    return bool(_NUMBER.fullmatch(cell))
+
+
+def _are_numbers(rows: list[list[str]], column: int) -> bool:
+    cells = [row[column] for row in rows if len(row) > column and row[column].strip()]
+    return bool(cells) and all(map(_is_number, cells))
+
+
+def _numbers_as_text(table: Any) -> list[str]:
+    """Return a note if columns are text, although most of their cells look like numbers."""
+    names = []
+    for column in table.itercols():
+        cells = [cell for cell in column[:1000].tolist() if cell] if column.dtype.kind == "U" else []
+        if cells and 2 * sum(map(_is_number, cells)) >= len(cells):
+            names.append(column.name)
+    causes = "decimal commas, a line of units (skip it with data_start=), or words for missing values (fill_values=)"
+    return [f"the columns {', '.join(names)} are text, not numbers; look for {causes}"] if names else []
 
 
 def write(spec: Json, table: Any) -> tuple[bytes, str]:
     """Return a table in the format that an input declares, and the ending of that format."""
     if is_a(table, "pandas.DataFrame"):
-        table = table_class().from_pandas(table, index=any(table.index.names))
+        table = table_class().from_pandas(table.rename(columns=str), index=any(table.index.names))
     form, ending = _format(spec)
     if not form.startswith("ascii"):
         table.write(binary := io.BytesIO(), format=form)

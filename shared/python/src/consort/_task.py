@@ -138,10 +138,13 @@ class Task(concurrent.futures.Future[Any]):
     def _path(self, *parts: str) -> str:
         return path(self._kind, self.id, *parts)
 
+    def _query(self) -> Json:
+        return {}
+
     def _refresh(self, wait: int = 0, retry_for: float | None = None) -> None:
         """Read the state. With `wait`, the server answers when it has changed, or after so many seconds."""
         version = self._info["version"]  # first, because another thread may see the end at any time
-        query = {"wait": wait, "version": version} if wait and not self._has_ended() else {}
+        query = self._query() | ({"wait": wait, "version": version} if wait and not self._has_ended() else {})
         timeout = (10, wait + 30)
         self._update(self._connection.send("GET", self._path(), read_json, retry_for, params=query, timeout=timeout))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import decimal
 import enum
+import math
 import numbers
 import uuid
 from collections.abc import Iterable, Mapping
@@ -16,8 +17,18 @@ from ._optional import is_a, load
 _ON_SKY = ("point", "circle", "polygon")
 
 
-def is_missing(value: object) -> bool:
-    return value is None or is_a(value, "numpy.ma.core.MaskedConstant")
+def is_missing(value: Any) -> bool:
+    """Return whether a value is None, or one of the ways in which NumPy, astropy and pandas mark an empty cell."""
+    if value is None or type(value).__name__ in ("NAType", "NaTType"):
+        return True
+    if is_a(value, "numpy.datetime64") or is_a(value, "numpy.timedelta64"):
+        return bool(load("numpy").isnat(value))
+    can_be_masked = is_a(value, "numpy.ndarray") or is_a(value, "astropy.utils.shapes.ShapedLikeNDArray")
+    return can_be_masked and not value.shape and bool(getattr(value, "mask", False))
+
+
+def is_nan(value: Any) -> bool:
+    return (isinstance(value, float) or is_a(value, "numpy.floating")) and math.isnan(value)
 
 
 def is_sequence(value: Any) -> bool:
@@ -33,18 +44,22 @@ def elements(value: Any) -> list[Any]:
         return sorted(value)
     if is_a(value, "astropy.table.Column") and value.unit is not None:
         return [None if is_missing(element) else element * value.unit for element in value]
+    if (is_a(value, "pandas.Series") or is_a(value, "pandas.Index")) and value.dtype.kind == "f":
+        kind = getattr(value.dtype, "numpy_dtype", value.dtype)  # pandas itself would turn float32 into float
+        return list(value.to_numpy(dtype=kind, na_value=math.nan))
     return list(value)
 
 
 def texts(parameter: Json, value: Any) -> list[str]:
     """Return one text for each value of a parameter. The elements of an array are one value."""
-    if is_missing(value):
+    is_text = parameter.get("type", "string") in ("string", "uri")
+    if is_missing(value) or is_text and is_nan(value):
         return []
     if not is_sequence(value):
         return [_text(parameter, value)]
 
     parts = elements(value)
-    if any(is_missing(part) for part in parts):
+    if any(is_missing(part) or is_text and is_nan(part) for part in parts):
         raise ValueError(f"{parameter['name']}: an element is None or masked")
     if not parameter.get("arraysize") or parameter.get("type") in ("string", "uri"):
         return [text for part in parts for text in texts(parameter, part)]
@@ -54,8 +69,25 @@ def texts(parameter: Json, value: Any) -> list[str]:
 
 
 def _is_whole_array(parameter: Json, part: object) -> bool:
-    is_point = is_a(part, "astropy.coordinates.SkyCoord") and parameter["arraysize"] == "2"
+    is_point = _is_position(part) and parameter["arraysize"] == "2"
     return is_point or is_sequence(part) or isinstance(part, str) and len(part.split()) > 1
+
+
+def _is_position(value: object) -> bool:
+    return is_a(value, "astropy.coordinates.SkyCoord") or is_a(value, "astropy.coordinates.BaseCoordinateFrame")
+
+
+def _check_digits(parameter: Json, value: Any) -> None:
+    """Refuse a float for a whole number or a text if it is so large that it may have been rounded."""
+    if parameter.get("type", "double") in ("double", "float", "size") or not math.isfinite(value):
+        return
+    bits = load("numpy").finfo(value.dtype).nmant + 1 if hasattr(value, "dtype") else 53
+    if abs(float(value)) >= 2**bits:
+        raise ValueError(
+            f"{parameter['name']}: {value} is a float, which has lost the last digits of so large a whole number. "
+            'Give an int. With pandas, read the column with dtype="Int64", and write df[COLUMN].iloc[0], '
+            "not df.iloc[0][COLUMN]"
+        )
 
 
 def _array(parameter: Json, value: object) -> str:
@@ -67,6 +99,12 @@ def _array(parameter: Json, value: object) -> str:
 def _text(parameter: Json, value: Any) -> str:
     if isinstance(value, enum.Enum):
         return _text(parameter, value.value)
+    if is_missing(value):
+        raise ValueError(f"{parameter['name']}: an element is None or masked")
+    if is_a(value, "numpy.bytes_"):
+        return str(value.decode())
+    if isinstance(value, float) or is_a(value, "numpy.floating"):
+        _check_digits(parameter, value)
     if isinstance(value, bool) or is_a(value, "numpy.bool_"):
         return "true" if value else "false"
     if is_a(value, "astropy.units.Quantity"):
@@ -83,17 +121,15 @@ def _text(parameter: Json, value: Any) -> str:
         return repr(float(value))
     if isinstance(value, datetime.date) or is_a(value, "numpy.datetime64") or is_a(value, "astropy.time.Time"):
         return _time(parameter, value)
-    if is_a(value, "astropy.coordinates.SkyCoord"):
-        return _position(parameter, value)
-    if is_a(value, "numpy.ndarray") and not is_missing(value):
+    if _is_position(value):
+        return _position(parameter, load("astropy.coordinates").SkyCoord(value))
+    if is_a(value, "numpy.ndarray"):
         return _text(parameter, value[()])
     raise TypeError(f"{parameter['name']}: cannot send a {type(value).__name__}; give a number or a text")
 
 
 def _quantity(parameter: Json, value: Any) -> str:
     units, name, xtype = load("astropy.units"), parameter["name"], parameter.get("xtype")
-    if getattr(value, "mask", False):
-        raise ValueError(f"{name}: the value is masked")
     if xtype in ("hms", "dms") and value.unit.is_equivalent("deg"):
         angle = load("astropy.coordinates").Angle(value)
         return str(angle.to_string("hourangle" if xtype == "hms" else "deg", sep=":", pad=True, precision=8))
@@ -102,8 +138,8 @@ def _quantity(parameter: Json, value: Any) -> str:
     if not wanted and value.unit != units.one:
         raise ValueError(f"{name} has no unit, so {value} cannot be converted; give a number as its description says")
     unit = _unit(name, wanted)
-    if value.unit == unit:
-        return str(value.value)
+    if value.unit == unit or unit == units.mag and isinstance(value, units.Magnitude):  # such as ABmag
+        return _text(parameter, getattr(value, "unmasked", value).value)
     try:
         return f"{value.to_value(unit):.15g}"  # the last digits are noise of the conversion
     except units.UnitsError:
