@@ -24,22 +24,22 @@ const portalOrigin = "https://portal.example.org"
 
 func withPortal(c *coordinator.Config) { c.Origins, c.Auth.Anonymous = []string{portalOrigin}, false }
 
-// portalGrant is what the consent page gives to the page of a portal.
-type portalGrant struct {
+// portalToken is what the consent page gives to the page of a portal.
+type portalToken struct {
 	Token, User string
 	Codes       []string
 	Expires     time.Time
 }
 
 // allowPortal presses Allow on the consent page.
-func allowPortal(t *testing.T, b *coordtest.Browser, codes string) (grant portalGrant) {
+func allowPortal(t *testing.T, b *coordtest.Browser, codes string) (given portalToken) {
 	t.Helper()
 	a := b.Send(coordtest.Form("/login/portal", "origin", portalOrigin, "codes", codes))
-	found := regexp.MustCompile(`data-portal="` + portalOrigin + `" data-grant="([^"]+)"`).FindStringSubmatch(a.Text())
-	if found == nil || json.Unmarshal([]byte(html.UnescapeString(found[1])), &grant) != nil {
+	found := regexp.MustCompile(`data-portal="` + portalOrigin + `" data-token="([^"]+)"`).FindStringSubmatch(a.Text())
+	if found == nil || json.Unmarshal([]byte(html.UnescapeString(found[1])), &given) != nil {
 		t.Fatalf("allow the portal: status %d, want a page with a token for its origin: %s", a.Status, a.Text())
 	}
-	return grant
+	return given
 }
 
 func basic(user, password string) http.Header {
@@ -139,22 +139,22 @@ func TestPortalLogin(t *testing.T) {
 	b.Open(http.StatusForbidden, "/login/portal?origin=https:%2F%2Fother.example&codes=trial")
 	w.Want(http.StatusForbidden, b.Send(coordtest.Form("/login/portal", "origin", "*", "codes", "trial")))
 
-	grant := allowPortal(t, b, "trial")
-	if left := time.Until(grant.Expires); grant.User != "operator" || !slices.Equal(grant.Codes, []string{"trial"}) ||
+	given := allowPortal(t, b, "trial")
+	if left := time.Until(given.Expires); given.User != "operator" || !slices.Equal(given.Codes, []string{"trial"}) ||
 		left < 7*time.Hour || left > 8*time.Hour {
-		t.Errorf("got %+v, want a token of operator for trial that lasts 8 hours", grant)
+		t.Errorf("got %+v, want a token of operator for trial that lasts 8 hours", given)
 	}
 	coordtest.CheckHas(t, b.Open(http.StatusOK, "/account"), "portal "+portalOrigin+", for trial")
-	wantLimited(w, http.Header{"Authorization": {"Bearer " + grant.Token}}, "operator")
+	wantLimited(w, http.Header{"Authorization": {"Bearer " + given.Token}}, "operator")
 
 	// The token gives no other token, and is no session.
-	w.PostAs(grant.Token, "/login/portal", http.StatusForbidden, "origin", portalOrigin, "codes", "trial")
-	w.PostAs("", "/login", http.StatusUnauthorized, "token", grant.Token)
+	w.PostAs(given.Token, "/login/portal", http.StatusForbidden, "origin", portalOrigin, "codes", "trial")
+	w.PostAs("", "/login", http.StatusUnauthorized, "token", given.Token)
 	w.Want(http.StatusUnauthorized,
-		sendWith(w, http.Header{"Cookie": {"consort-session=" + grant.Token}}, "GET", "/api/v1/jobs", ""))
+		sendWith(w, http.Header{"Cookie": {"consort-session=" + given.Token}}, "GET", "/api/v1/jobs", ""))
 
 	b.Submit("/logout")
-	w.Want(http.StatusUnauthorized, w.GetAs(grant.Token, "/api/v1/jobs"))
+	w.Want(http.StatusUnauthorized, w.GetAs(given.Token, "/api/v1/jobs"))
 }
 
 // wantLimited checks that credentials are those of a user, and only for the user's own jobs of the code trial.
@@ -210,8 +210,8 @@ func TestPrivacyOfOtherCodes(t *testing.T) {
 	w.create(alice, "")
 	w.collect(alice)
 	w.addSweep(alice)
-	grant := allowPortal(t, coordtest.NewBrowser(t, w.Node).Login(alice.token), "trial")
-	portal := &owner{name: "the portal", token: grant.Token}
+	given := allowPortal(t, coordtest.NewBrowser(t, w.Node).Login(alice.token), "trial")
+	portal := &owner{name: "the portal", token: given.Token}
 
 	w.read(t, alice, portal)
 	before := w.snapshot()
@@ -228,12 +228,12 @@ func TestPrivacyOfOtherCodes(t *testing.T) {
 		`"values":{"data":["` + result + `"]},"each":[{"name":"text","text":"a"}]`,
 		`"rows":{"columns":["text","data"],"rows":[{"cells":["a",""]},{"cells":["b","` + result + `"]}]}`,
 	} {
-		for token, want := range map[string]int{alice.token: http.StatusOK, grant.Token: http.StatusBadRequest} {
+		for token, want := range map[string]int{alice.token: http.StatusOK, given.Token: http.StatusBadRequest} {
 			w.Want(want, sendWith(w.World, basic("alice", token), "POST", "/api/v1/sweeps",
 				`{"name":"x","definition":"trial","dryRun":true,`+values+`}`))
 		}
 	}
-	a := w.sendJSON(grant.Token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
+	a := w.sendJSON(given.Token, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
 		Name: alice.text("sweep"), Definition: "trial", Each: []userapi.Each{{Name: "text", Text: "a"}},
 	})
 	w.WantWords(w.Want(http.StatusConflict, a).Text(), "choose another name")

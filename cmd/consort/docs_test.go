@@ -76,7 +76,9 @@ func snippets(t *testing.T, page string) []snippet {
 func TestReadmeWorks(t *testing.T) {
 	needReadmeClients(t)
 	dev := startDev(t)
-	for _, page := range []string{"README.md", "docs/tour.md", "docs/sweeps.md", "docs/api.md"} {
+	for _, page := range []string{
+		"README.md", "docs/tour.md", "docs/sweeps.md", "docs/api.md", "docs/virtual-observatory.md",
+	} {
 		t.Run(page, func(t *testing.T) { runSnippets(t, dev, page) })
 	}
 	checkMetricNames(t, dev)

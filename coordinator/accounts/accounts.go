@@ -270,6 +270,10 @@ func (s *Service) AddToken(ctx context.Context, p auth.Principal, r NewToken) (s
 	if err := s.cfg.Guard.Allow(p, auth.ManageTokens, auth.User(r.User)); err != nil {
 		return "", nil, err
 	}
+	if r.User == "" {
+		return "", nil, fmt.Errorf("%w: a token belongs to a user, and you are not logged in as one; "+
+			"name a user, or use the server without a token", command.ErrInvalid)
+	}
 	if err := checkApplication(r); err != nil {
 		return "", nil, err
 	}

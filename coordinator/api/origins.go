@@ -16,7 +16,7 @@ import (
 
 // portalPaths are the paths, with all below them, that pages of the listed origins may call (CORS).
 var portalPaths = []string{
-	userapi.APIPrefix, "/rest", "/opus", "/sync", "/embed", embedScript,
+	userapi.APIPrefix, "/rest", "/sync", "/embed", embedScript,
 	"/provsap", "/descriptor", "/capabilities", "/availability",
 }
 

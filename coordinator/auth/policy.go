@@ -151,12 +151,12 @@ func (g *Guard) isInScope(p Principal, a Action, o Object) bool {
 		return false
 	}
 	actions, limited := scopes[token.Scope]
-	return (!limited || slices.Contains(actions, a)) && (len(token.Codes) == 0 || isAbout(token.Codes, p, a, o))
+	return (!limited || slices.Contains(actions, a)) && (len(token.Codes) == 0 || isWithinCodes(token.Codes, p, a, o))
 }
 
-// isAbout reports whether an action is one for a token that is limited to codes: it is about these codes, or about the
+// isWithinCodes reports whether an action is one for a token that is limited to codes: it is about these codes, or about the
 // user's own jobs of them. Such a token cannot share a job, because the reader's access would outlast the token.
-func isAbout(codes []string, p Principal, a Action, o Object) bool {
+func isWithinCodes(codes []string, p Principal, a Action, o Object) bool {
 	switch a {
 	case ListJobs, ReadSites: // lists of jobs must apply Guard.Codes
 		return true

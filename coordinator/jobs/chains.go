@@ -50,7 +50,7 @@ func (c *Chains) Add(events []state.Event) {
 
 // makesRoom reports whether an event is about a job that is not active.
 func makesRoom(e state.Event) bool {
-	return e.Kind == state.JobEvent && (uws.Phase(e.Phase).Final() || uws.Phase(e.Phase) == uws.Held)
+	return e.Kind == state.JobEvent && uws.Phase(e.Phase).Settled()
 }
 
 func (c *Chains) collect(wake chan struct{}) {

@@ -160,7 +160,7 @@ func (j *Job) isResult(name string) bool {
 // checkSource refuses a file from a source that the definition does not allow. An input of an earlier job counts as what
 // it was there, an upload for example. So a user can repeat each request, and a reference does not avoid the rule.
 func checkSource(declared *definition.Input, source definition.Source, ref string) error {
-	if slices.Contains(declared.From, source) {
+	if declared.Takes(source) {
 		return nil
 	}
 	return invalidInput(declared.Name,

@@ -19,7 +19,7 @@ func (s *Service) WaitForVersion(
 		if version != 0 {
 			return j.GetVersion() != version, err
 		}
-		return uws.Phase(j.GetPhase()).Final() || uws.Phase(j.GetPhase()) == uws.Held, err
+		return uws.Phase(j.GetPhase()).Settled(), err
 	})
 }
 

@@ -39,7 +39,7 @@ func document(groups []route.Group, t *types) object {
 			"title": "Consort", "version": "1",
 			"description": "Run codes on the clusters of several observatories. Later versions add routes and fields.",
 		},
-		"servers":  []object{{"url": rest.Prefix}},
+		"servers":  []object{{"url": userapi.APIPrefix}},
 		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}},
 		"tags":     tags,
 		"paths":    paths,
@@ -61,7 +61,7 @@ func templateOf(r *route.Route) string { return pathParameter.ReplaceAllString(r
 
 func pathParameters(r *route.Route) (all []route.Parameter) {
 	for _, m := range pathParameter.FindAllStringSubmatch(r.Path, -1) {
-		all = append(all, route.Text(m[2], rest.PathParameters[m[0]]).Needed())
+		all = append(all, route.Text(m[2], rest.PathParameters[m[0]]).Required())
 	}
 	return all
 }
@@ -123,7 +123,7 @@ func described(p route.Parameter) object {
 		schema = object{"type": "array", "items": schema}
 	}
 	all := object{"description": p.About, "schema": schema}
-	if p.Required {
+	if p.IsRequired {
 		all["required"] = true
 	}
 	return all

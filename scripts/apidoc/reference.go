@@ -74,7 +74,7 @@ func (p *page) route(r *route.Route, t *types) {
 			if one.Many {
 				facts += ", repeatable"
 			}
-			if one.Required && in.name != "path" {
+			if one.IsRequired && in.name != "path" {
 				facts += ", required"
 			}
 			p.item("`%s` (%s): %s", one.Name, facts, plain(one.About))

@@ -144,7 +144,7 @@ play("each kind of field reaches the job", async (open) => {
   assert.ok(published.ok, await published.text());
 
   const page = await open(portal);
-  await show(page, `<consort-form code="kinds" values='{"source": 5853498713190525696}'></consort-form>`);
+  await show(page, `<consort-form code="kinds" values='{"source": 5853498713190525696, "unset": null}'></consort-form>`);
   await page.getByText("<b>Kinds</b>").waitFor();
   await page.getByRole("checkbox", { name: "r", exact: true }).check();
   await page.getByLabel("mode").selectOption("exact");
@@ -255,7 +255,7 @@ play("an origin that is not listed gets nothing", async (open) => {
   // The page names a listed origin instead of its own. Messages arrive in order, so the token would be the first.
   const popup = await ask(portal.server);
   await popup.getByRole("button", { name: "Allow" }).click();
-  await popup.locator("[data-portal]:not([data-grant])").getByText("The portal is allowed").waitFor();
+  await popup.locator("[data-portal]:not([data-token])").getByText("The portal is allowed").waitFor();
   await popup.evaluate(() => opener.postMessage("last", "*"));
   await page.waitForFunction(() => window.received.includes("last"));
   assert.deepEqual(await page.evaluate(() => window.received), ["last"]);

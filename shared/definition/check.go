@@ -343,10 +343,10 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 // referenceProblem returns why a file cannot be used for the input, or "" if it can.
 func (in *Input) referenceProblem(r Reference) string {
 	switch {
-	case slices.Contains(in.From, r.Kind):
+	case in.Takes(r.Kind):
 	case r.Kind == FromJob:
 		// It may be an input of the earlier job. Whoever finds the file checks where that came from.
-	case r.Kind == FromID && slices.Contains(in.From, FromUpload):
+	case r.Kind == FromID && in.Takes(FromUpload):
 		return fmt.Sprintf("is neither a file nor a reference; supported: %s; "+
 			"to send a file, write %s=@FILE in consort or curl", strings.Join(texts(in.From), ", "), in.Name)
 	default:

@@ -213,7 +213,7 @@ func (l *lint) checkSources(path string, in *Input) {
 		l.checkEnum(fmt.Sprintf("%s.from[%d]", path, i), string(s), texts(Sources))
 	}
 
-	byID := slices.Contains(in.From, FromID)
+	byID := in.Takes(FromID)
 	switch {
 	case byID && in.URL == "":
 		l.add(path+".url", "must be set when from contains id: a URL with {ID}")

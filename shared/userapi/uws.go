@@ -382,7 +382,7 @@ func (c *Client) Wait(ctx context.Context, job Ref, o WaitOptions) (*uws.Job, er
 		if o.Update != nil {
 			o.Update(doc)
 		}
-		if doc.Phase.Final() || doc.Phase == uws.Held || doc.Phase == uws.Archived {
+		if doc.Phase.Settled() {
 			return doc, nil
 		}
 

@@ -49,5 +49,8 @@ func (p Phase) CanBecome(next Phase) bool { return slices.Contains(nextPhases[p]
 // Final reports whether the job has ended. Its phase can then only change to ARCHIVED.
 func (p Phase) Final() bool { return p == Completed || p == Error || p == Aborted || p == Archived }
 
+// Settled reports whether a job in this phase has ended, or continues only if its user acts.
+func (p Phase) Settled() bool { return p.Final() || p == Held }
+
 // Blocking reports whether a request with WAIT waits in this phase (UWS 1.1, section 2.2.1.1).
 func (p Phase) Blocking() bool { return p == Pending || p == Queued || p == Executing }

@@ -28,7 +28,7 @@ var JobQueryParameters = []route.Parameter{
 	route.Flag("shared", "the jobs that others share with you, instead of yours"),
 	route.Text("after", "created after this time, or this long ago, such as 2d"),
 	route.Text("before", "created before this time, or this long ago"),
-	route.Whole("limit", fmt.Sprintf("jobs of a page, at most %d; default: 50", maxPageJobs)),
+	route.Integer("limit", fmt.Sprintf("jobs of a page, at most %d; default: 50", maxPageJobs)),
 	route.Text("cursor", "next of the page before"),
 }
 

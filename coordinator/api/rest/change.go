@@ -82,7 +82,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 		return err
 	}
 	saved.Warnings, saved.Earlier = append(saved.Warnings, warnings...), created.Earlier.GetId()
-	c.Location(request.Base(c) + Prefix + request.EscapePath("jobs", created.ID))
+	c.Location(request.Base(c) + userapi.APIPrefix + request.EscapePath("jobs", created.ID))
 	return c.Status(http.StatusCreated).JSON(saved)
 }
 

@@ -192,6 +192,11 @@ func TestNumbersInSweeps(t *testing.T) {
 	}
 }
 
+func TestTokenWithoutUser(t *testing.T) {
+	c := newContract(t, func(c *coordinator.Config) { c.Auth.AnonymousOperator = true })
+	c.WantWords(c.as("").call(400, "POST /tokens", "{}").Text(), "a token belongs to a user")
+}
+
 func TestCreateWithKey(t *testing.T) {
 	c := newContract(t)
 	var ids []string

@@ -42,7 +42,7 @@ func (h *Handlers) newEventSource(c *fiber.Ctx) (eventSource, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &ownSource{eventReader: r, marks: marks, isNew: last == ""}, h.Guard.Allow(r.p, auth.ListJobs, auth.Cluster)
+		return newOwnSource(r, marks, last == ""), h.Guard.Allow(r.p, auth.ListJobs, auth.Cluster)
 	}
 
 	source := &namedSource{eventReader: r}
@@ -168,9 +168,22 @@ func (s *namedSource) changes(ctx context.Context) (events []userapi.Event, id s
 // and of a sweep, by the clock of the log. A resumed stream begins with all that have not ended before these times.
 type ownSource struct {
 	eventReader
-	marks []uint64
-	isNew bool                 // the client does not want what has ended so far
-	known [2]map[string]uint64 // versions of the jobs and of the sweeps that had not ended before the marks
+	jobs, sweeps ownList
+}
+
+func newOwnSource(r eventReader, marks []uint64, isNew bool) *ownSource {
+	s := &ownSource{eventReader: r}
+	s.jobs = ownList{visitAll: s.listJobs, lastEndUs: marks[0], skipsEnded: isNew}
+	s.sweeps = ownList{visitAll: s.listSweeps, lastEndUs: marks[1], skipsEnded: isNew}
+	return s
+}
+
+// ownList is what a client knows of its jobs, or of its sweeps.
+type ownList struct {
+	visitAll   func(context.Context, func(ownEntry)) error // the newest first
+	lastEndUs  uint64                                      // it has all that ended before
+	versions   map[string]uint64                           // of the others, by their ids
+	skipsEnded bool                                        // it is new, and does not want what has ended so far
 }
 
 // ownEntry is a job or sweep of an ownSource.
@@ -184,30 +197,36 @@ type ownEntry struct {
 func (s *ownSource) topics() []watch.Topic { return []watch.Topic{watch.Owner(s.p.Owner())} }
 
 func (s *ownSource) changes(ctx context.Context) (events []userapi.Event, id string, err error) {
-	for kind, list := range []func(context.Context, func(ownEntry)) error{s.listJobs, s.listSweeps} {
-		before, since, now := s.known[kind], s.marks[kind], map[string]uint64{}
-		err := list(ctx, func(e ownEntry) {
-			had := before[e.id]
-			delete(before, e.id)
-			if e.endedUs != 0 && e.endedUs < since {
-				return
-			}
-			now[e.id], s.marks[kind] = e.version, max(s.marks[kind], e.endedUs)
-			if had != e.version && (!s.isNew || e.endedUs == 0) {
-				events = append(events, e.event())
-			}
-		})
+	for _, list := range []*ownList{&s.jobs, &s.sweeps} {
+		more, err := list.changes(ctx)
 		if err != nil {
 			return nil, "", err
 		}
-		for id := range before {
-			events = append(events, goneEvent(id))
-		}
-		s.known[kind] = now
+		events = append(events, more...)
 	}
-	s.isNew = false
-	slices.Reverse(events) // the oldest first
-	return events, formatEventID(s.marks), nil
+	return events, formatEventID([]uint64{s.jobs.lastEndUs, s.sweeps.lastEndUs}), nil
+}
+
+// changes returns the events that bring the client up to date, those of the oldest entries first.
+func (l *ownList) changes(ctx context.Context) (events []userapi.Event, err error) {
+	old := *l
+	l.versions, l.skipsEnded = map[string]uint64{}, false
+	err = l.visitAll(ctx, func(e ownEntry) {
+		known, hasEnded := old.versions[e.id], e.endedUs != 0
+		delete(old.versions, e.id) // what remains there is gone
+		if hasEnded && e.endedUs < old.lastEndUs {
+			return
+		}
+		l.versions[e.id], l.lastEndUs = e.version, max(l.lastEndUs, e.endedUs)
+		if known != e.version && !(hasEnded && old.skipsEnded) {
+			events = append(events, e.event())
+		}
+	})
+	slices.Reverse(events)
+	for id := range old.versions {
+		events = append(events, goneEvent(id))
+	}
+	return events, err
 }
 
 func (s *ownSource) listJobs(ctx context.Context, visit func(ownEntry)) error {

@@ -169,9 +169,13 @@ func (c *contract) useCluster() {
 		c.call(200, "POST /cluster/"+path, "")
 	}
 
-	other := c.AddNode().Cluster().SeenBy
-	for _, step := range [][2]string{{"POST /cluster/transfer", "{}"}, {"DELETE /cluster/nodes/" + other, `{"force":true}`}} {
-		// Two nodes on a busy machine can be without a leader for a while.
-		coordtest.WaitFor(c.T, step[0], func() bool { return c.try(step[0], step[1]).Status < 400 })
+	// Two nodes on a busy machine can be without a leader for a while, and then lose the answer to a change.
+	for try, removed := 0, 0; try < 3 && removed != 204; try++ {
+		other := c.AddNode().Cluster().SeenBy
+		coordtest.WaitFor(c.T, "another leader", func() bool { return c.try("POST /cluster/transfer", "{}").Status == 200 })
+		coordtest.WaitFor(c.T, "the removal of a node", func() bool {
+			removed = c.try("DELETE /cluster/nodes/"+other, `{"force":true}`).Status
+			return removed == 204 || removed == 404
+		})
 	}
 }

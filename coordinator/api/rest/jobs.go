@@ -28,19 +28,19 @@ func (h *Handlers) jobRoutes() []*route.Route {
 			With(byWait, byVersion).Gives(userapi.Job{}),
 		route.New("GET /jobs/:id/why", "explainJob", h.getWhy, "Read what a job waits for").Gives(userapi.Why{}),
 		route.New("GET /jobs/:id/logs/:stream", "getLog", h.getLog, "Read a part of a log, also while the job runs").
-			With(route.Whole("offset", "first byte"), route.Whole("wait", "seconds to wait for more text")).
+			With(route.Integer("offset", "first byte"), route.Integer("wait", "seconds to wait for more text")).
 			Answer(route.Answer{Status: http.StatusOK, Types: []string{fiber.MIMETextPlain}, Headers: []route.Parameter{
-				route.Whole(userapi.LogNextHeader, "offset for the next request"),
+				route.Integer(userapi.LogNextHeader, "offset for the next request"),
 				route.Flag(userapi.LogCompleteHeader, "this is the end of the log"),
-				route.Whole(userapi.LogEpochHeader, "attempt that wrote the log"),
-				route.Whole(userapi.LogFirstHeader, "first offset that is still available"),
+				route.Integer(userapi.LogEpochHeader, "attempt that wrote the log"),
+				route.Integer(userapi.LogFirstHeader, "first offset that is still available"),
 			}}),
 		route.New("GET /jobs/:id/results/:result", "getResult", h.getResult, "Download a result that is one file").
 			Note("The main result is also called result.").GivesStoredFile(),
 		route.New("GET /jobs/:id/results/:result/members", "listMembers", h.listMembers, "List the files of a collection").
 			With(byCursor).Gives(userapi.MemberList{}),
 		route.New("GET /jobs/:id/results/:result/tar", "getMembers", h.getMembersTar, "Download a collection").
-			With(route.Whole("offset", "files to skip"), route.Whole("limit", "files to send")).GivesFile(userapi.TarType),
+			With(route.Integer("offset", "files to skip"), route.Integer("limit", "files to send")).GivesFile(userapi.TarType),
 		route.New("PUT /jobs/:id/notify", "setNotify", h.setNotify, "Ask for a notice when a job is done").
 			Takes(userapi.Notify{}).GivesNothing(),
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 func (h *Handlers) provenanceRoutes() []*route.Route {
-	file := route.Text("id", "identifier of a result or another file").Needed()
+	file := route.Text("id", "identifier of a result or another file").Required()
 	var names, types []string
 	for _, f := range provformat.All() {
 		names, types = append(names, f.ShortName()), append(types, f.ContentType())
@@ -33,10 +33,10 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 				route.Flag("attributes", "show attributes in a picture"), route.Flag("data", "put the files into an RO-Crate")).
 			GivesFile(types...),
 		route.New("GET /provenance/lineage", "getLineage", h.getLineage, "Follow what a job or file came from, or led to").
-			With(route.Text("id", "identifier of a job or file").Needed(),
+			With(route.Text("id", "identifier of a job or file").Required(),
 				route.Text("direction", "back (default), forth or both"), route.Text("depth", "number of steps, or all"),
 				route.Flag("same", "also follow files with the same content"), byCursor,
-				route.Whole("limit", fmt.Sprint("nodes of a page, at most ", provenance.MaxLineage))).
+				route.Integer("limit", fmt.Sprint("nodes of a page, at most ", provenance.MaxLineage))).
 			Gives(userapi.Lineage{}),
 		route.New("GET /provenance/users", "listUses", h.listUses, "List the jobs that used a file").
 			With(file, byCursor, byLimit).Gives(userapi.ProvUses{}),
@@ -50,9 +50,9 @@ func (h *Handlers) provenanceRoutes() []*route.Route {
 				route.Text("since", "earliest time"), route.Text("until", "latest time"), byCursor, byLimit).
 			Gives(userapi.ProvJobs{}),
 		route.New("GET /provenance/computed", "listEqualJobs", h.listEqualJobs, "List completed jobs with the same request").
-			With(route.Text("job", "id of a job").Needed()).Gives(userapi.ProvJobs{}),
+			With(route.Text("job", "id of a job").Required()).Gives(userapi.ProvJobs{}),
 		route.New("GET /provenance/diff", "compareJobs", h.compareJobs, "Compare two jobs").
-			With(route.Text("a", "id of a job").Needed(), route.Text("b", "id of another job").Needed()).
+			With(route.Text("a", "id of a job").Required(), route.Text("b", "id of another job").Required()).
 			Gives(userapi.ProvDiff{}),
 		route.New("GET /provenance/verify/:id", "verifyProvenance", h.verifyProvenance, "Check signatures and files").
 			Gives(userapi.ProvReport{}),

@@ -14,9 +14,6 @@ import (
 	"consort/shared/userapi"
 )
 
-// Prefix is the start of all paths.
-const Prefix = "/api/v1"
-
 // Routes returns the declarations of all routes. After a change, run scripts/generate.
 func (h *Handlers) Routes() []route.Group {
 	return []route.Group{
@@ -53,17 +50,17 @@ var PathParameters = map[string]string{
 
 // Parameters that several routes have.
 var (
-	keyHeader = route.Text(userapi.KeyHeader, "makes the request safe to repeat: the same key gives the same answer")
+	keyHeader = route.Text(userapi.KeyHeader, "a text of your own, such as a UUID, that makes the request safe to repeat")
 	byCursor  = route.Text("cursor", "next of the page before")
-	byLimit   = route.Whole("limit", fmt.Sprintf("entries of a page, at most %d; default: %d", maxLimit, defaultLimit))
+	byLimit   = route.Integer("limit", fmt.Sprintf("entries of a page, at most %d; default: %d", maxLimit, defaultLimit))
 	byUser    = route.Text("user", "name of another user, for operators")
-	byWait    = route.Whole("wait", "answer when it has ended or is HELD, or after so many seconds, at most 50")
-	byVersion = route.Whole("version", "with wait: answer as soon as it has another version than this one")
+	byWait    = route.Integer("wait", "answer when it has ended or is HELD, or after so many seconds, at most 50")
+	byVersion = route.Integer("version", "with wait: answer as soon as it has another version than this one")
 )
 
 // AddRoutes adds the routes. Each refuses query parameters that it does not declare.
 func (h *Handlers) AddRoutes(root fiber.Router) {
-	api := root.Group(Prefix)
+	api := root.Group(userapi.APIPrefix)
 	for _, group := range h.Routes() {
 		for _, r := range group.Routes {
 			handlers := []fiber.Handler{checkQuery(route.Names(r.Query)), r.Handler}
@@ -95,10 +92,10 @@ var openAPI []byte
 
 // getOpenAPI answers with the address of this server in the document, because generators do not resolve a relative one.
 func (h *Handlers) getOpenAPI(c *fiber.Ctx) error {
-	absolute, err := json.Marshal(request.Base(c) + Prefix)
+	absolute, err := json.Marshal(request.Base(c) + userapi.APIPrefix)
 	if err != nil {
 		return err
 	}
 	c.Set(fiber.HeaderContentType, fiber.MIMEApplicationJSON)
-	return c.Send(bytes.Replace(openAPI, []byte(`"`+Prefix+`"`), absolute, 1))
+	return c.Send(bytes.Replace(openAPI, []byte(`"`+userapi.APIPrefix+`"`), absolute, 1))
 }

@@ -42,7 +42,7 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
 			With(byWait, byVersion, where).Gives(userapi.Sweep{}),
 		route.New("GET /sweeps/:name/rows", "listRows", h.listRows, "List the rows of a sweep").
-			With(where, byCursor, route.Whole("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
+			With(where, byCursor, route.Integer("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
 			Gives(userapi.SweepRows{}),
 		route.New("GET /sweeps/:name/table", "getSweepTable", h.getSweepTable, "Download the table of a sweep").
 			With(route.Text("format", "csv (default), ecsv, vot or fits"), where,

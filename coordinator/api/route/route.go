@@ -48,14 +48,16 @@ type Answer struct {
 // Parameter is a parameter of a path or query, or a header.
 type Parameter struct {
 	Name, Type, About string // Type is one of JSON Schema
-	Many, Required    bool
+	Many, IsRequired  bool
 }
 
 // Text returns a parameter with any text.
 func Text(name, about string) Parameter { return Parameter{Name: name, Type: "string", About: about} }
 
-// Whole returns a parameter with a whole number.
-func Whole(name, about string) Parameter { return Parameter{Name: name, Type: "integer", About: about} }
+// Integer returns a parameter with a whole number.
+func Integer(name, about string) Parameter {
+	return Parameter{Name: name, Type: "integer", About: about}
+}
 
 // Flag returns a parameter that is true or false.
 func Flag(name, about string) Parameter { return Parameter{Name: name, Type: "boolean", About: about} }
@@ -66,9 +68,9 @@ func (p Parameter) Repeatable() Parameter {
 	return p
 }
 
-// Needed returns the parameter as one that must be given.
-func (p Parameter) Needed() Parameter {
-	p.Required = true
+// Required returns the parameter as one that must be given.
+func (p Parameter) Required() Parameter {
+	p.IsRequired = true
 	return p
 }
 

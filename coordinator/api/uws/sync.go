@@ -33,7 +33,7 @@ func (h *Handlers) getSync(c *fiber.Ctx) error {
 	case c.Method() == fiber.MethodHead:
 		c.Set(fiber.HeaderAllow, "GET, POST")
 		return &httperror.Error{Status: http.StatusMethodNotAllowed, Code: "method-not-allowed", Message: "HEAD runs no job"}
-	case !mayBeUnasked(c):
+	case !mayBeFromBrowser(c):
 		return h.runSync(c)
 	case page.WantsHTML(c):
 		form := request.Base(c) + request.EscapePath("codes", ref)
@@ -46,12 +46,12 @@ func (h *Handlers) getSync(c *fiber.Ctx) error {
 	}
 }
 
-// mayBeUnasked reports whether a browser may have sent a GET that its user did not ask for. Browsers add cookies and
+// mayBeFromBrowser reports whether a browser may have sent a GET that its user did not ask for. Browsers add cookies and
 // cached Basic credentials by themselves, but never a Bearer token.
 //
 // No value of Sec-Fetch-Site is safe: a link in a mail gives "none", and the redirect after a login "same-origin".
 // Without HTTPS that header is missing, and a page can suppress Referer. But it cannot change the User-Agent.
-func mayBeUnasked(c *fiber.Ctx) bool {
+func mayBeFromBrowser(c *fiber.Ctx) bool {
 	has := func(header string) bool { return c.Get(header) != "" }
 	if slices.ContainsFunc([]string{"Sec-Purpose", "Purpose", "X-Purpose", "X-Moz"}, has) { // a prefetch
 		return true

@@ -31,13 +31,13 @@ type portalPage struct {
 	Names                string   // of the codes, with commas
 	LeftOut              []string // what the portal asks for, but the user cannot give
 	Life                 string
-	Grant                string // JSON of a portalGrant, after the user has agreed
+	Token                string // JSON of a portalToken, after the user has agreed
 }
 
 type portalCode struct{ Name, Title string }
 
-// portalGrant is what the page of a portal gets.
-type portalGrant struct {
+// portalToken is what the page of a portal gets.
+type portalToken struct {
 	Token   string    `json:"token"`
 	User    string    `json:"user"`
 	Codes   []string  `json:"codes"`
@@ -63,17 +63,17 @@ func (h *Handlers) postPortalLogin(c *fiber.Ctx) error {
 		return err
 	}
 
-	grant := portalGrant{User: p.User, Codes: splitList(p.Names)}
-	grant.Token, grant.Expires, err = h.Accounts.NewPortalToken(request.Context(c), request.Principal(c), origin,
-		grant.Codes)
+	given := portalToken{User: p.User, Codes: splitList(p.Names)}
+	given.Token, given.Expires, err = h.Accounts.NewPortalToken(request.Context(c), request.Principal(c), origin,
+		given.Codes)
 	if err != nil {
 		return err
 	}
-	data, err := json.Marshal(grant)
+	data, err := json.Marshal(given)
 	if err != nil {
 		return fmt.Errorf("encode the token of a portal: %w", err)
 	}
-	p.Grant = string(data)
+	p.Token = string(data)
 	return h.sendPortalPage(c, p)
 }
 

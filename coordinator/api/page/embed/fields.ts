@@ -1,7 +1,7 @@
 // The fields of a form.
 
 import { fill, make, newID } from "./dom";
-import type { Described, Input, Parameter } from "./outline";
+import type { Described, Input, Parameter } from "./codeinfo";
 
 /** Control is where the user enters the values of a field. */
 interface Control {

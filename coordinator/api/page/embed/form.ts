@@ -5,7 +5,7 @@ import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
 import { type Field, inputField, parameterField } from "./fields";
 import { parseJSON } from "./json";
-import { type Outline, readOutline } from "./outline";
+import { type CodeInfo, readCodeInfo } from "./codeinfo";
 import { call, logIn, logOut, Problem, upload, user } from "./session";
 
 /** The server is asked before files of this size are sent: a browser may not read a refusal while it sends. */
@@ -62,16 +62,16 @@ export class FormElement extends LiveElement {
   protected async load(signal: AbortSignal): Promise<void> {
     const code = this.getAttribute("code");
     if (!code) throw new Error('<consort-form> needs the name of a code, as in code="periodogram"');
-    const outline = await readOutline(code, signal).catch(async (error) => {
+    const codeInfo = await readCodeInfo(code, signal).catch(async (error) => {
       if (error.status !== 404 || !user()) throw error;
-      return { ...(await readOutline(code, signal, true)), CanRun: false }; // the token is for other codes
+      return { ...(await readCodeInfo(code, signal, true)), CanRun: false }; // the token is for other codes
     });
     signal.throwIfAborted();
 
-    if (code !== this.#madeFor) this.#makeFields(outline);
+    if (code !== this.#madeFor) this.#makeFields(codeInfo);
     this.#madeFor = code;
     this.#setValues();
-    this.#showAccount(outline);
+    this.#showAccount(codeInfo);
     if (this.#form.parentNode !== this) fill(this, this.#form, this.#jobs);
   }
 
@@ -79,19 +79,19 @@ export class FormElement extends LiveElement {
     return logIn([this.getAttribute("code") ?? ""]);
   }
 
-  #makeFields(outline: Outline): void {
-    const common = [...(outline.Inputs ?? []).map(inputField), ...(outline.Common ?? []).map(parameterField)];
-    const advanced = (outline.Advanced ?? []).map(parameterField);
+  #makeFields(codeInfo: CodeInfo): void {
+    const common = [...(codeInfo.Inputs ?? []).map(inputField), ...(codeInfo.Common ?? []).map(parameterField)];
+    const advanced = (codeInfo.Advanced ?? []).map(parameterField);
     this.#fields = [...common, ...advanced];
     this.#key = "";
     this.#given = new Map();
 
-    this.#form.ariaLabel = outline.Title;
+    this.#form.ariaLabel = codeInfo.Title;
     fill(this.#problems);
     fill(this.#form,
-      make("p", { className: "consort-title" }, make("strong", {}, outline.Title)),
-      outline.Description && make("p", { className: "consort-description" }, outline.Description),
-      outline.Closed && make("p", { className: "consort-error" }, outline.Closed),
+      make("p", { className: "consort-title" }, make("strong", {}, codeInfo.Title)),
+      codeInfo.Description && make("p", { className: "consort-description" }, codeInfo.Description),
+      codeInfo.Closed && make("p", { className: "consort-error" }, codeInfo.Closed),
       ...common.map((field) => field.element),
       advanced.length > 0 && make("details", {},
         make("summary", {}, "Advanced"), ...advanced.map((field) => field.element)),
@@ -113,7 +113,7 @@ export class FormElement extends LiveElement {
     return this.#fields.find((field) => field.about.Name.toLowerCase() === name.toLowerCase());
   }
 
-  #showAccount({ Name, CanRun, CanLogin }: Outline): void {
+  #showAccount({ Name, CanRun, CanLogin }: CodeInfo): void {
     const failed = (error: unknown) => this.#showProblems(error);
     this.#needsLogin = !CanRun;
     fill(this.#submit, CanRun ? `Run ${Name}` : `Log in and run ${Name}`);
@@ -208,15 +208,22 @@ export class FormElement extends LiveElement {
   }
 }
 
-/** readValues reads the attribute values. Numbers keep their digits, which JavaScript would round. */
+/**
+ * readValues reads the attribute values as the texts of fields. Numbers keep their digits, which JavaScript would
+ * round. An array in an array is the numbers of one field; null gives no value.
+ */
 function readValues(json: string): [string, string[]][] {
-  const isPlain = (value: unknown) => ["string", "boolean", "number"].includes(typeof value);
+  const textOf = (value: unknown): string => {
+    if (Array.isArray(value)) return value.map(textOf).join(" ");
+    if (typeof value === "object") throw new TypeError("a field has only text");
+    return String(value);
+  };
   try {
     const values = JSON.parse(json, (_, value, context?: { source?: string }) =>
       typeof value === "number" ? (context?.source ?? value) : value);
-    const all = Object.entries(values).map(([name, value]): [string, unknown[]] => [name, [value].flat()]);
-    if (values.constructor === Object && all.every(([, list]) => list.every(isPlain))) {
-      return all.map(([name, list]) => [name, list.map(String)]);
+    if (values.constructor === Object) {
+      return Object.entries(values).filter(([, value]) => value !== null)
+        .map(([name, value]) => [name, [value].flat().map(textOf)]);
     }
   } catch {
     // The message below has an example, which helps more than that of the parser.

@@ -3,7 +3,7 @@
 import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
 import { parseJSON } from "./json";
-import { type Outline, readOutline } from "./outline";
+import { type CodeInfo, readCodeInfo } from "./codeinfo";
 import { endOfJob, type Job, jobPath } from "./results";
 import { call, logIn, Problem, server } from "./session";
 
@@ -26,7 +26,7 @@ export class JobElement extends LiveElement {
     if (!this.id) throw new Error("<consort-job> needs the id of a job in its attribute id");
     let job = await readJob(jobPath(this.id), signal);
     // Somebody can own a job of a code that they may no longer read.
-    const outline = await readOutline(`${job.definition}@${job.definitionVersion}`, signal).catch(() => null);
+    const codeInfo = await readCodeInfo(`${job.definition}@${job.definitionVersion}`, signal).catch(() => null);
     signal.throwIfAborted();
 
     const state = make("p", { role: "status" });
@@ -35,23 +35,23 @@ export class JobElement extends LiveElement {
       .catch((error) => fill(problem, sentence(error))));
     const link = make("a", { href: `${server}/jobs/${job.id}`, target: "_blank" }, "Log and details");
     const title = make("p", { className: "consort-title" },
-      make("strong", {}, job.runId || outline?.Title || job.definition), " ",
+      make("strong", {}, job.runId || codeInfo?.Title || job.definition), " ",
       make("small", {}, new Date(job.created).toLocaleString()));
     fill(this, title, state, problem, make("p", {}, abort, " ", link));
 
-    while (this.#showState(state, job, outline)) {
+    while (this.#showState(state, job, codeInfo)) {
       job = await this.#next(job, problem, signal);
       signal.throwIfAborted();
     }
     abort.remove();
-    this.append(...endOfJob(job, outline, problem, signal));
+    this.append(...endOfJob(job, codeInfo, problem, signal));
     this.send("consort-ended", job);
   }
 
   /** #showState reports whether the job can still change. */
-  #showState(state: HTMLElement, job: Job, outline: Outline | null): boolean {
+  #showState(state: HTMLElement, job: Job, codeInfo: CodeInfo | null): boolean {
     const reason = job.error?.message || job.reason;
-    const text = (outline?.Phases[job.phase] ?? job.phase) + (reason ? `: ${reason}` : "");
+    const text = (codeInfo?.Phases[job.phase] ?? job.phase) + (reason ? `: ${reason}` : "");
     if (state.textContent !== text) fill(state, text); // a screen reader would repeat it
     this.dataset.phase = job.phase;
     return !finalPhases.includes(job.phase);

@@ -2,7 +2,7 @@
 
 import { size } from "../script/size";
 import { button, fill, make, sentence } from "./dom";
-import type { Outline } from "./outline";
+import type { CodeInfo } from "./codeinfo";
 import { call } from "./session";
 
 /** Job has the fields of userapi.Job that the elements use. */
@@ -34,7 +34,7 @@ const resultPath = (job: Job, result: Result) =>
 const maxPicture = 5e6, maxText = 1e4, maxLog = 2000;
 
 /** endOfJob returns notes, values, results, and the log of a failure. Errors of downloads go to problem. */
-export function endOfJob(job: Job, outline: Outline | null, problem: HTMLElement, signal: AbortSignal): HTMLElement[] {
+export function endOfJob(job: Job, codeInfo: CodeInfo | null, problem: HTMLElement, signal: AbortSignal): HTMLElement[] {
   const failed = (error: unknown) => signal.aborted || fill(problem, sentence(error));
   const parts: HTMLElement[] = (job.notes ?? []).map((note) => make("p", {}, sentence(note)));
   const logSize = job.attempts.at(-1)?.logs?.find((log) => log.name === "stderr")?.size;
@@ -49,7 +49,7 @@ export function endOfJob(job: Job, outline: Outline | null, problem: HTMLElement
 
   if (job.incomplete) parts.push(make("p", {}, "These results are incomplete."));
   const items = job.results.map((result) => {
-    const declared = outline?.Results?.find((r) => r.Name === result.id);
+    const declared = codeInfo?.Results?.find((r) => r.Name === result.id);
     const item = make("li", {}, downloadButton(job, result, failed), " ", declared?.About, " ",
       make("small", {}, size(result.size)));
     if (declared?.Shown) {

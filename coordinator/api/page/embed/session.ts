@@ -5,22 +5,22 @@ const script = document.currentScript ?? document.querySelector('script[src*="/e
 /** The address of Consort, without a final slash. */
 export const server = new URL(".", (script as HTMLScriptElement).src).href.slice(0, -1);
 
-/** Grant is a portalGrant of package web. */
-interface Grant { token: string; user: string; codes: string[] }
+/** PortalToken is a portalToken of package web. */
+interface PortalToken { token: string; user: string; codes: string[] }
 
 /** loginEvent is sent to the document after each login and logout. */
 export const loginEvent = "consort-login";
 
 const storageKey = `consort ${server}`;
-let grant: Grant | null = null;
+let portalToken: PortalToken | null = null;
 try {
-  grant = JSON.parse(sessionStorage.getItem(storageKey) ?? "null");
+  portalToken = JSON.parse(sessionStorage.getItem(storageKey) ?? "null");
 } catch {
   // The browser allows no storage, so a login lasts until the page is left.
 }
 
-function setGrant(next: Grant | null): void {
-  grant = next;
+function setPortalToken(next: PortalToken | null): void {
+  portalToken = next;
   try {
     sessionStorage.setItem(storageKey, JSON.stringify(next));
   } catch {
@@ -30,7 +30,7 @@ function setGrant(next: Grant | null): void {
 }
 
 /** user returns the name of the user who is logged in, or null. */
-export const user = (): string | null => grant?.user ?? null;
+export const user = (): string | null => portalToken?.user ?? null;
 
 /**
  * logIn asks the user, in a window of Consort, for a token: for some codes, the codes of some jobs, and those of all
@@ -38,7 +38,7 @@ export const user = (): string | null => grant?.user ?? null;
  */
 export function logIn(codes: string[] = [], jobs: string[] = []): Promise<string> {
   const forms = [...document.querySelectorAll("consort-form")].map((form) => form.getAttribute("code") ?? "");
-  const all = new Set([...codes, ...forms, ...(grant?.codes ?? [])]);
+  const all = new Set([...codes, ...forms, ...(portalToken?.codes ?? [])]);
   const query = new URLSearchParams({ origin: location.origin, codes: [...all].join(), jobs: jobs.join() });
   const popup = open(`${server}/login/portal?${query}`, "_blank", "popup,width=520,height=680");
   if (!popup) return Promise.reject(new Error("the browser has blocked the window for the login; allow it, and retry"));
@@ -53,7 +53,7 @@ export function logIn(codes: string[] = [], jobs: string[] = []): Promise<string
     }, 500);
     addEventListener("message", ({ source, origin, data }) => {
       if (source !== popup || origin !== new URL(server).origin || !data?.consort) return;
-      setGrant(data.consort);
+      setPortalToken(data.consort);
       resolve(data.consort.user);
       popup.close();
     }, { signal: listening.signal });
@@ -62,11 +62,11 @@ export function logIn(codes: string[] = [], jobs: string[] = []): Promise<string
 
 /** logOut revokes the token of this page. The user stays logged in at Consort itself. */
 export async function logOut(): Promise<void> {
-  if (!grant) return;
+  if (!portalToken) return;
   const answer = await request("/api/v1/tokens/this", { method: "DELETE" });
   if (answer.status === 401) return;
   await check(answer);
-  setGrant(null);
+  setPortalToken(null);
 }
 
 /** Problem is a refusal by the server. Its status is 0 if there was no answer. */
@@ -87,7 +87,7 @@ export async function request(path: string, options: RequestInit = {}, anonymous
   const url = new URL(path.startsWith("/") ? server + path : path, server + "/").href;
   if (!url.startsWith(server + "/")) throw new Error(`${url} is not an address of ${server}, so it gets no token`);
   const headers = new Headers(options.headers);
-  const used = anonymous ? null : grant;
+  const used = anonymous ? null : portalToken;
   if (used) headers.set("Authorization", `Bearer ${used.token}`);
   const answer = await fetch(url, { ...options, headers, credentials: "omit" }).catch((error) => {
     throw options.signal?.aborted ? error : unreachable();
@@ -96,8 +96,8 @@ export async function request(path: string, options: RequestInit = {}, anonymous
   return answer;
 }
 
-function forgetIfEnded(used: Grant | null, status: number): void {
-  if (status === 401 && used && used === grant) setGrant(null);
+function forgetIfEnded(used: PortalToken | null, status: number): void {
+  if (status === 401 && used && used === portalToken) setPortalToken(null);
 }
 
 /** check returns an answer, or throws its Problem. */
@@ -121,7 +121,7 @@ export function upload(
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const sending = new XMLHttpRequest();
-    const used = grant;
+    const used = portalToken;
     sending.open("POST", server + path);
     sending.setRequestHeader("Idempotency-Key", key);
     if (used) sending.setRequestHeader("Authorization", `Bearer ${used.token}`);

@@ -7,7 +7,7 @@
 export function answerPortal(): void {
   const box = document.querySelector<HTMLElement>("[data-portal]");
   if (!box) return;
-  const { portal, grant } = box.dataset;
+  const { portal, token } = box.dataset;
   const opener = window.opener as Window | null;
   if (!opener) {
     box.hidden = true;
@@ -15,7 +15,7 @@ export function answerPortal(): void {
     return;
   }
   box.querySelector("[data-cancel]")?.addEventListener("click", () => close());
-  if (!grant) return;
-  opener.postMessage({ consort: JSON.parse(grant) }, portal!); // the portal then closes this window
-  delete box.dataset.grant;
+  if (!token) return;
+  opener.postMessage({ consort: JSON.parse(token) }, portal!); // the portal then closes this window
+  delete box.dataset.token;
 }

@@ -143,7 +143,7 @@ func (answer *inputAnswer) source(in *definition.Input) string {
 		}
 	}
 	for _, kind := range definition.Sources {
-		if in.Required && slices.Contains(in.From, kind) {
+		if in.Required && in.Takes(kind) {
 			return string(kind)
 		}
 	}
@@ -331,7 +331,7 @@ func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choic
 		all = append(all, choice{Value: fromNone, Title: "No file"})
 	}
 	for _, s := range definition.Sources {
-		if slices.Contains(in.From, s) {
+		if in.Takes(s) {
 			all = append(all, choice{Value: string(s), Title: sourceTitles[s]})
 		}
 	}

@@ -25,21 +25,21 @@ type formPage struct {
 	Earlier            *earlierJob
 	Problems           []formProblem
 	Inputs             []inputField
-	Ref, CheckURL      string  // of the code, and where the script sends the sizes of files
-	FolderInput        string  // name of an input for the hint about folders; "": no hint
-	Common, Advanced   []field // parameters
-	AdvancedOpen       bool
-	Label              field
-	Notice             *notice // nil if the user can get none
-	Settings           []field
-	SettingsOpen       bool
-	Button             string
-	Closed             string // the code takes no new jobs: why
-	IsPublic           bool   // everybody can read and change the job, and the user could avoid it by a login
-	Expect             expectation
-	Sites              *page.SiteAnswers // to the job as the form has it
-	Programs           []program
-	Sweep              sweepFields
+	Ref, CheckURL      string // of the code, and where the script sends the sizes of files
+	FolderInput        string // name of an input for the hint about folders; "": no hint
+	parameterFields
+	AdvancedOpen bool
+	Label        field
+	Notice       *notice // nil if the user can get none
+	Settings     []field
+	SettingsOpen bool
+	Button       string
+	Closed       string // the code takes no new jobs: why
+	IsPublic     bool   // everybody can read and change the job, and the user could avoid it by a login
+	Expect       expectation
+	Sites        *page.SiteAnswers // to the job as the form has it
+	Programs     []program
+	Sweep        sweepFields
 }
 
 // sweepFields are the fields that only a sweep needs.
@@ -110,15 +110,11 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		param := &f.code.Parameters[i]
 		shown := f.parameterField(a, param, errors[strings.ToLower(param.Name)])
 		shown.Tracked, shown.Was = f.earlier != nil && !param.Secret, changes[param.Name]
-		if param.Group == "advanced" {
-			p.Advanced = append(p.Advanced, shown)
+		if p.add(param, shown) {
 			p.AdvancedOpen = p.AdvancedOpen || shown.Error != "" || shown.Was != "" || a.request.Parameters[param.Name] != nil ||
 				shown.Vary != nil && shown.Vary.On
-		} else {
-			p.Common = append(p.Common, shown)
 		}
 	}
-	slices.SortStableFunc(p.Common, func(x, y field) int { return order(y.Required) - order(x.Required) })
 
 	f.addSettings(p, a, errors)
 	f.addSweep(p, a, problems, errors[nameField])
@@ -153,13 +149,6 @@ func (f *codeForm) addSweep(p *formPage, a *answers, problems []definition.Probl
 	} else if a.tally != nil {
 		p.Button = "Count the jobs"
 	}
-}
-
-func order(first bool) int {
-	if first {
-		return 1
-	}
-	return 0
 }
 
 func (f *codeForm) path(segments ...string) string { return f.root + request.EscapePath(segments...) }
@@ -469,4 +458,21 @@ func citation(id string) link {
 		"bibcode": "https://ui.adsabs.harvard.edu/abs/", "doi": "https://doi.org/", "ascl": "https://ascl.net/",
 	}[kind]
 	return link{base + strings.TrimPrefix(request.EscapePath(name), "/"), name}
+}
+
+// parameterFields are the fields of the parameters, in the order of a form.
+type parameterFields struct{ Common, Advanced []field }
+
+// add adds the field of a parameter. Among the common ones, those that are required come first.
+func (all *parameterFields) add(p *definition.Parameter, shown field) (isAdvanced bool) {
+	if p.Group == "advanced" {
+		all.Advanced = append(all.Advanced, shown)
+		return true
+	}
+	at := slices.IndexFunc(all.Common, func(other field) bool { return shown.Required && !other.Required })
+	if at < 0 {
+		at = len(all.Common)
+	}
+	all.Common = slices.Insert(all.Common, at, shown)
+	return false
 }

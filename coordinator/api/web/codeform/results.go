@@ -47,7 +47,7 @@ func (f *codeForm) findResults(a *answers, onlyNew bool) map[string]*resultList 
 	bySearch := map[string]*foundJobs{}
 	for i := range f.code.Inputs {
 		in, answer := &f.code.Inputs[i], a.inputs[f.code.Inputs[i].Name]
-		if !slices.Contains(in.From, definition.FromJob) || onlyNew && !answer.hasNewSearch {
+		if !in.Takes(definition.FromJob) || onlyNew && !answer.hasNewSearch {
 			continue
 		}
 		if bySearch[answer.search] == nil {

@@ -6,7 +6,7 @@
 //	results.go   the lists of results from which the user chooses
 //	sweep.go     many jobs from one form: vary.go and table.go read what varies, earliersweep.go fills it in
 //	page.go      what the page shows
-//	outline.go   a code without a job: for visitors who are not logged in, and for the forms of embed.js
+//	codeInfo.go   a code without a job: for visitors who are not logged in, and for the forms of embed.js
 //	program.go   the same request for curl and the command line
 //	python.go    the same request for Python
 //	kept.go      what a form keeps of uploads and secrets when it is shown again
@@ -64,5 +64,5 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/codes/:code", h.getForm)
 	r.Post("/codes/:code", h.postForm)
 	r.Post("/codes/:code/preview", h.postPreview)
-	r.Get("/embed/codes/:code", h.getOutline)
+	r.Get("/embed/codes/:code", h.getCodeInfo)
 }

@@ -3,7 +3,6 @@ package codeform
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -15,16 +14,16 @@ import (
 	"consort/shared/uws"
 )
 
-// outline is what the empty form of a code shows. embed.js gets it as JSON, so it needs to know nothing about types and
-// their rules. Script and server come from one program, so this is no part of the API.
-type outline struct {
+// codeInfo is what the empty form of a code shows. embed.js gets it as JSON, so it needs to know nothing about types
+// and their rules. Script and server come from one program, so this is no part of the API.
+type codeInfo struct {
 	Name, Version, Title, Description, Doc string
 
-	Inputs           []outlineInput
-	Common, Advanced []field // parameters
-	Results          []outlineResult
-	Cite             []link
-	Closed           string // why the code takes no new jobs, or should not be used
+	Inputs []codeInfoInput
+	parameterFields
+	Results []codeInfoResult
+	Cite    []link
+	Closed  string // why the code takes no new jobs, or should not be used
 
 	CanRun   bool              // the caller may create jobs
 	CanLogin bool              // the server has users
@@ -33,21 +32,21 @@ type outline struct {
 	Root     string
 }
 
-type outlineInput struct {
+type codeInfoInput struct {
 	Name, Title, About, Accept string
 	Required, Many             bool
 	Upload                     bool
 	Reference                  string // label of the field for files that are not uploaded; "": there is none
 }
 
-type outlineResult struct {
+type codeInfoResult struct {
 	Name, Title, About string
 	Shown              bool // if it is a picture or a short text
 }
 
-// getOutline answers with the outline of a code.
-func (h *Handlers) getOutline(c *fiber.Ctx) error {
-	o, err := h.readOutline(c)
+// getCodeInfo answers with the codeInfo of a code.
+func (h *Handlers) getCodeInfo(c *fiber.Ctx) error {
+	o, err := h.readCodeInfo(c)
 	if err != nil {
 		return err
 	}
@@ -60,7 +59,7 @@ func (h *Handlers) getOutline(c *fiber.Ctx) error {
 
 // sendDescription shows a code to somebody who must log in to run it.
 func (h *Handlers) sendDescription(c *fiber.Ctx) error {
-	o, err := h.readOutline(c)
+	o, err := h.readCodeInfo(c)
 	if errors.Is(err, definitions.ErrNotFound) {
 		return auth.ErrUnauthenticated // it may be restricted
 	}
@@ -71,8 +70,8 @@ func (h *Handlers) sendDescription(c *fiber.Ctx) error {
 	return h.pages.Send(c, "description", page.Page{Title: o.Title, Section: "codes", Content: o})
 }
 
-// readOutline returns the outline of the code in the path.
-func (h *Handlers) readOutline(c *fiber.Ctx) (*outline, error) {
+// readCodeInfo returns the codeInfo of the code in the path.
+func (h *Handlers) readCodeInfo(c *fiber.Ctx) (*codeInfo, error) {
 	ref, err := request.Param(c, "code")
 	if err != nil {
 		return nil, err
@@ -84,7 +83,7 @@ func (h *Handlers) readOutline(c *fiber.Ctx) (*outline, error) {
 	}
 
 	d := published.Definition
-	o := &outline{
+	o := &codeInfo{
 		Name: d.Name, Version: d.Version, Title: d.Title, Description: d.Description, Doc: d.Doc,
 		Closed:   cmp.Or(published.Closed, published.Record.Notice()),
 		CanRun:   h.Guard.Allow(user, auth.CreateJob, auth.Definition(d.Name)) == nil,
@@ -92,7 +91,7 @@ func (h *Handlers) readOutline(c *fiber.Ctx) (*outline, error) {
 	}
 	o.addFields(&codeForm{Handlers: h, code: d})
 	for _, out := range d.Outputs {
-		o.Results = append(o.Results, outlineResult{
+		o.Results = append(o.Results, codeInfoResult{
 			Name: out.Name, Title: cmp.Or(out.Title, out.Name), About: out.Description,
 			Shown: out.Main || out.Usage == "Preview",
 		})
@@ -103,36 +102,31 @@ func (h *Handlers) readOutline(c *fiber.Ctx) (*outline, error) {
 	return o, nil
 }
 
-func (o *outline) addFields(f *codeForm) {
+func (o *codeInfo) addFields(f *codeForm) {
 	for i := range f.code.Inputs {
 		in := &f.code.Inputs[i]
-		o.Inputs = append(o.Inputs, outlineInput{
+		o.Inputs = append(o.Inputs, codeInfoInput{
 			Name: in.Name, Title: cmp.Or(in.Title, in.Name), About: aboutInput(in), Accept: accept(in.ContentType),
 			Required: in.Required, Many: in.Multiplicity.Many(),
-			Upload: slices.Contains(in.From, definition.FromUpload), Reference: referenceLabel(in),
+			Upload: in.Takes(definition.FromUpload), Reference: referenceLabel(in),
 		})
 	}
 	for i := range f.code.Parameters {
 		p := &f.code.Parameters[i]
 		shown := f.parameterField(new(answers), p, "")
 		shown.Title = cmp.Or(p.Title, p.Name)
-		if p.Group == "advanced" {
-			o.Advanced = append(o.Advanced, shown)
-		} else {
-			o.Common = append(o.Common, shown)
-		}
+		o.add(p, shown)
 	}
-	slices.SortStableFunc(o.Common, func(x, y field) int { return order(y.Required) - order(x.Required) })
 }
 
 // referenceLabel names the most usual way to give a file of an input without an upload.
 func referenceLabel(in *definition.Input) string {
 	switch {
-	case slices.Contains(in.From, definition.FromID):
+	case in.Takes(definition.FromID):
 		return "Identifier"
-	case slices.Contains(in.From, definition.FromURL):
+	case in.Takes(definition.FromURL):
 		return "URL"
-	case slices.Contains(in.From, definition.FromJob):
+	case in.Takes(definition.FromJob):
 		return "Result of a job, as consort:JOB/RESULT"
 	}
 	return ""

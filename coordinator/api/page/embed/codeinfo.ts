@@ -1,8 +1,8 @@
-// What the server says about a code: the type outline of package codeform.
+// What the server says about a code: the type codeInfo of package codeform.
 
 import { call } from "./session";
 
-export interface Outline {
+export interface CodeInfo {
   Name: string;
   Title: string;
   Description: string;
@@ -30,7 +30,7 @@ export interface Parameter extends Described {
   Choices: { Value: string; Title: string; Chosen: boolean }[] | null;
 }
 
-/** readOutline returns the outline of NAME or NAME@VERSION. */
-export async function readOutline(code: string, signal: AbortSignal, anonymous = false): Promise<Outline> {
+/** readCodeInfo returns the codeInfo of NAME or NAME@VERSION. */
+export async function readCodeInfo(code: string, signal: AbortSignal, anonymous = false): Promise<CodeInfo> {
   return (await call(`/embed/codes/${encodeURIComponent(code)}`, { signal }, anonymous)).json();
 }
