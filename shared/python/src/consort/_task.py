@@ -88,6 +88,7 @@ class Task(concurrent.futures.Future[Any]):
             self._is_cancelled = True
             self.abort()
             self._wait_for_end()
+            concurrent.futures.wait([self])  # another thread may be ending the future at this moment
         return self.cancelled()
 
     def delete(self) -> None:
