@@ -100,8 +100,12 @@ func (t *tx) isOfUsedApplication(group string) bool {
 // AllGroups returns the groups whose rights the user has. GroupUsers is not among them for the user of an application,
 // because the application decides who gets such an account.
 func (u *User) AllGroups() []string {
-	if u.GetApplication() != "" {
+	switch application := u.GetApplication(); {
+	case application == "":
+	case slices.Contains(u.Groups, application):
 		return u.Groups
+	default: // an operator has set other groups
+		return append([]string{application}, u.Groups...)
 	}
 	return append([]string{GroupUsers}, u.GetGroups()...)
 }

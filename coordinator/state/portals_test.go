@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,4 +117,11 @@ func TestSnapshotKeepsPortals(t *testing.T) {
 	diff(t, "archive", a.User("ada@archive").GetApplication())
 	restored.index, restored.time = w.index, w.time
 	restored.ok(applicationToken(1, "archive")) // the group is still the application's
+}
+
+func TestUserKeepsGroupOfApplication(t *testing.T) {
+	u := &User{Application: "archive", Groups: []string{"staff"}}
+	if got, want := u.AllGroups(), []string{"archive", "staff"}; !slices.Equal(got, want) {
+		t.Errorf("the groups are %v, want %v", got, want)
+	}
 }

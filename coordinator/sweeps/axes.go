@@ -109,15 +109,18 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 
 	id := source.Record.Id
 	i := slices.IndexFunc(e.axes, func(a *axis) bool {
-		return a.source == id && slices.Equal(a.sourceRows, rows) &&
-			!slices.ContainsFunc(a.choices[0].cells, func(it item) bool { return it.Result == result })
+		return a.source == id && !slices.ContainsFunc(a.choices[0].cells, func(it item) bool { return it.Result == result })
 	})
 	if i < 0 {
 		i, e.axes = len(e.axes), append(e.axes, &axis{source: id, sourceRows: rows, choices: make([]choice, len(rows))})
 	}
 	a := e.axes[i]
+	if !slices.Equal(slices.Sorted(slices.Values(a.sourceRows)), slices.Sorted(slices.Values(rows))) {
+		e.add(input, "sweep:"+ref, "results of one sweep stay together, so it must have the same rows as "+a.columns[0])
+		return nil
+	}
 	a.columns = append(a.columns, input)
-	for n, row := range rows {
+	for n, row := range a.sourceRows {
 		c := &a.choices[n]
 		c.tag = source.Name(row)
 		c.cells = append(c.cells, item{Text: c.tag, Sweep: id, Row: uint32(row), Result: result})
@@ -137,7 +140,7 @@ func (e *expansion) sourceProblem(input string, source *outline, result string) 
 	case !slices.Contains(outputs, output):
 		return fmt.Sprintf("write sweep:NAME/RESULT; the results of %s are %s",
 			source.Record.Name, strings.Join(outputs, ", "))
-	case !slices.Contains(e.definition.Input(input).From, definition.FromJob):
+	case !e.definition.Input(input).Takes(definition.FromJob):
 		return "this input does not take results of jobs"
 	}
 	return ""

@@ -143,7 +143,7 @@ func (m *merger) cellsOf(p *plan, r *planRow) []item {
 
 // mergeOldRows adds the rows that the sweep has, and removes them from asked.
 func (m *merger) mergeOldRows(asked map[string]int) {
-	old, unnamed := m.old.plan, 0
+	old, unnamed, unnamedReplaced := m.old.plan, 0, 0
 	isVersionSame := m.old.Definition.Version == m.definition.Version
 	isFixedSame := isVersionSame && slices.Equal(old.Columns, m.next.Columns) &&
 		maps.EqualFunc(old.Fixed, m.next.Fixed, sameItems)
@@ -168,6 +168,9 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		switch {
 		case !isSame:
 			m.change.Replaced++
+			if origin < 0 {
+				unnamedReplaced++
+			}
 			r.Changes = keepResources(r.Changes)
 			m.start(r, origin)
 		case runsAgain:
@@ -179,6 +182,10 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 	}
 	if unnamed > 0 {
 		m.note("the sweep has %s that this submit does not have; such rows stay in it", count(unnamed, "row"))
+	}
+	if unnamedReplaced > 0 {
+		m.note("the change also runs %s again that this submit does not have, and what depends on them",
+			count(unnamedReplaced, "row"))
 	}
 }
 

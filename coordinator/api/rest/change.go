@@ -94,20 +94,29 @@ func (h *Handlers) savedJob(c *fiber.Ctx, id string, doubts []definition.Problem
 	return saved, err
 }
 
-// jobRequest returns the request for a job of a definition. A name without values counts as not given. So does an empty
-// text for a time or number among the settings, which forms send for a field that was left alone.
+// jobRequest returns the request for a job of a definition.
 func (h *Handlers) jobRequest(ref string, r userapi.ChangeJob, files []jobs.Upload) (jobs.Request, error) {
 	if err := setting.CheckFields(r.Settings); err != nil {
 		return jobs.Request{}, httperror.BadRequest(err.Error())
 	}
 	asked := jobs.Request{Parameters: h.valuesFor(ref, r.Values), Uploads: files}
+	asked.Values, asked.Unreadable = readSettings(r.Settings)
+	return asked, nil
+}
+
+// readSettings returns the settings, and the problems of those that cannot be read. It removes an empty text for a time
+// or number from given, because forms send it for a field that was left alone.
+func readSettings(given userapi.Fields) (v setting.Values, problems []definition.Problem) {
 	for _, s := range setting.All {
-		texts := r.Settings[s.Field]
-		if err := s.Set(&asked.Values, texts); err != nil && !slices.Equal(texts, []string{""}) {
-			asked.Unreadable = append(asked.Unreadable, definition.Problem{Name: s.Field, Why: err.Error()})
+		switch err := s.Set(&v, given[s.Field]); {
+		case err == nil:
+		case slices.Equal(given[s.Field], []string{""}):
+			delete(given, s.Field)
+		default:
+			problems = append(problems, definition.Problem{Name: s.Field, Why: err.Error()})
 		}
 	}
-	return asked, nil
+	return v, problems
 }
 
 // valuesFor returns the names that have values. For a parameter whose only value is an array, [1, 2, 3] is that value.

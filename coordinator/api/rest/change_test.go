@@ -179,6 +179,9 @@ func TestUntouchedForm(t *testing.T) {
 	c := newContract(t)
 	c.create(`{"definition":"trial","settings":{"RUNID":"","EXECUTIONDURATION":0,"DESTRUCTION":"","NOTIFY":"none",
 		"PRIORITY":0,"RUNSITE":[],"AVOIDSITE":[]}}`)
+	const sweep = `{"name":"x","definition":"trial","each":[{"name":"number","text":"1"}],"settings":{"DESTRUCTION":%q}}`
+	c.WantWords(c.call(400, "POST /sweeps", fmt.Sprintf(sweep, "x")).Text(), `"name":"DESTRUCTION"`)
+	c.call(201, "POST /sweeps", fmt.Sprintf(sweep, ""))
 }
 
 func TestNumbersInSweeps(t *testing.T) {
@@ -258,4 +261,19 @@ func TestWaitForJob(t *testing.T) {
 			t.Errorf("the wait for the end got %s after %v, want ABORTED at once", got.Phase, time.Since(begun))
 		}
 	})
+}
+
+func TestSomeRowsOfSweep(t *testing.T) {
+	c := newContract(t)
+	c.call(201, "POST /sweeps", `{"name":"a","definition":"trial","each":[{"name":"number","text":"1..3"}]}`)
+	const pairs = `{"name":"b","definition":"trial","dryRun":true,"each":[
+		{"name":"data","text":"sweep:a/answer","where":%q},{"name":"extra","text":"sweep:a/side"}]}`
+	change := parse[userapi.SweepChange](t, c.call(200, "POST /sweeps", fmt.Sprintf(pairs, "at:1_3_2")))
+	if change.New != 3 || change.First[1].Name != "3" {
+		t.Errorf("two results of the same rows in another order give %d rows: %v; want 1, 3, 2", change.New, change.First)
+	}
+	c.WantWords(c.call(400, "POST /sweeps", fmt.Sprintf(pairs, "at:1-2")).Text(), "must have the same rows as data")
+
+	c.WantWords(c.call(200, "POST /sweeps", `{"name":"a","definition":"trial","replace":true,"values":{"text":"other"},
+		"each":[{"name":"number","text":"1"}]}`).Text(), "also runs 2 rows again")
 }

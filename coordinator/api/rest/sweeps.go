@@ -40,6 +40,7 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
 			With(byCursor, byLimit).Gives(userapi.SweepList{}),
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
+			Note("With where, the counts, failures and phase are those of these rows; wait is still about all rows.").
 			With(byWait, byVersion, where).Gives(userapi.Sweep{}),
 		route.New("GET /sweeps/:name/rows", "listRows", h.listRows, "List the rows of a sweep").
 			With(where, byCursor, route.Integer("limit", fmt.Sprint("rows of a page, at most ", maxRowsLimit))).
@@ -131,6 +132,9 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 	var r userapi.SubmitSweep
 	if err := request.StrictJSON(c, maxSweepBody, &r); err != nil {
 		return err
+	}
+	if _, problems := readSettings(r.Settings); problems != nil {
+		return &jobs.InvalidError{Problems: problems}
 	}
 	r.Values = h.valuesFor(r.Definition, r.Values)
 	var err error

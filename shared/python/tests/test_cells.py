@@ -46,6 +46,7 @@ def test_missing_values():
     for missing in times[0], pd.NaT, pd.NA, np.nan, np.datetime64("NaT"):
         assert FIELDS.values({"text": missing}) == {}
         assert FIELDS.rows([{"text": missing, "data": missing}])[1] == [["", ""]]
+    assert FIELDS.each("limit", [1, np.nan] * u.mag) == ["1.0", ""]
     assert FIELDS.each("text", pd.Series(["a", np.nan])) == ["a", ""]
 
     table = QTable({"radius": MaskedColumn([1, 2, 3], mask=[True, False, True], unit="arcsec")})

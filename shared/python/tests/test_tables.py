@@ -54,3 +54,16 @@ def test_one_column():
 def test_numbers_that_stay_text(data):
     with pytest.warns(consort.ConsortWarning, match="are text, not numbers"):
         assert len(_tables.read(data, "it").colnames) == 2
+
+
+def test_advice_keeps_the_delimiter():
+    assert _tables.read(b"name;1;2\nM33;3;4", "it", format="ascii.csv").colnames == ["name", "1", "2"]
+    for data in b"M 31\t1\t2\nM 33\t3\t4", b"M 31,1,2\nM 33,3,4":
+        assert list(_tables.read(data, "it", format="ascii.no_header")[0]) == ["M 31", 1, 2]
+
+
+def test_missing_cells():
+    assert len(_tables.read(b"1,NA\n2,3\n4,5", "it", "text/csv", converters={})) == 3
+    assert len(_tables.read(b"a,b\nc,d", "it", "text/csv; header=absent")) == 2
+    assert _tables.read(b"a\tb\tc\n1\t2\t\n3\t4\t5", "it")["c"].tolist() == [None, 5]
+    assert list(_tables.read(b"flux density\n1.5\n2.5", "it", "text/csv")["flux density"]) == [1.5, 2.5]

@@ -158,7 +158,7 @@ class SweepResult:
 
     @property
     def reference(self) -> str:
-        """The text that names it as an input, also on the command line."""
+        """The text that names it as an input, also on the command line. It means all rows, also of other calls."""
         return f"sweep:{self.sweep.id}/{self.name}" + (":partial" if self._is_partial else "")
 
     def partial(self) -> SweepResult:

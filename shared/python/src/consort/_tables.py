@@ -22,6 +22,8 @@ _FORMATS = [
     ("ascii.tab", ".tsv", ("tsv", "tab-separated")),
 ]
 _DELIMITERS = {"csv": ",", "tab-separated": "\t"}  # by what a content type has
+_DELIMITED = ("ascii.basic", "ascii.csv", "ascii.no_header")  # formats for which the delimiter is still searched
+_NO_NAMES = ("", "na", "n/a", "null", "none", "--")  # words for missing values
 _NUMBER = re.compile(r"\s*[-+\u2212]?([.,]?\d[\d.,]*([ed][-+]?\d+)?|nan|inf)\s*", re.IGNORECASE)
 
 
@@ -44,7 +46,8 @@ def read(data: bytes, name: str, content_type: str = "", /, **options: Any) -> A
     try:
         plain = gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
         source, found = _detect(plain, content_type, options, notes)
-        table = table_class().read(source, **(options if "format" in options else {**found, **options}))
+        keeps_layout = options.get("format", "ascii.basic") in _DELIMITED
+        table = table_class().read(source, **({**found, **options} if keeps_layout else options))
     except (ValueError, OSError, IndexError, csv.Error) as error:
         reason = str(error).strip().partition("\n")[0] if data.strip() else "it is empty"
         raise ConsortError(
@@ -77,26 +80,28 @@ def _layout(lines: list[str], content_type: str, options: Json, notes: list[str]
     found = max("\t;,", key=lambda mark: _evenness(rows, mark))
     declared = next((mark for kind, mark in _DELIMITERS.items() if kind in content_type.lower()), None)
     delimiter = options.get("delimiter") or (found if found in rows[0] else None)
-    if delimiter is None and declared and not all(map(_is_number, rows[-1].split())):
+    if delimiter is None and declared and not (len(words := rows[-1].split()) > 1 and all(map(_is_number, words))):
         delimiter = declared  # one column
     if delimiter is None:
         return {"format": "ascii"}
 
     first, *others = (next(csv.reader([row], delimiter=delimiter[-1], skipinitialspace=True)) for row in rows)
     numbers = [_is_number(cell) for cell in first]
-    has_header = not any(numbers) or any(
-        cell.strip() and not _is_number(cell) and _are_numbers(others, i) for i, cell in enumerate(first)
-    )
+    may_be_names = [i for i, cell in enumerate(first) if not numbers[i] and cell.strip().lower() not in _NO_NAMES]
+    has_header = not any(numbers) or any(_are_numbers(others, i) for i in may_be_names)
+    if "header=absent" in content_type:
+        has_header, may_be_names = False, []
     is_chosen = options.keys() & {"format", "names", "header_start", "data_start"}
     if not has_header and delimiter != ";" and any(line.lstrip().startswith("#") for line in lines[:20]):
         return {"format": "ascii"}  # astropy finds names in comments, too
-    if not has_header and not all(numbers) and not is_chosen:
-        if "header=absent" not in content_type and declared:
+    if not has_header and may_be_names and not is_chosen:
+        if declared:
             notes.append('its first line is read as names; if it is data, add format="ascii.no_header"')
             has_header = True
         else:
             notes.append('its first line is read as data; if it has the names, add format="ascii.csv"')
-    return {"format": "ascii.basic" if has_header else "ascii.no_header", "delimiter": delimiter, "guess": False}
+    with_names = "ascii.tab" if delimiter == "\t" else "ascii.basic"  # which would lose an empty last cell
+    return {"format": with_names if has_header else "ascii.no_header", "delimiter": delimiter, "guess": False}
 
 
 def _evenness(rows: list[str], mark: str) -> tuple[bool, int]:

@@ -28,6 +28,8 @@ def is_missing(value: Any) -> bool:
 
 
 def is_nan(value: Any) -> bool:
+    if is_a(value, "astropy.units.Quantity") and not value.shape:
+        value = value.value
     return (isinstance(value, float) or is_a(value, "numpy.floating")) and math.isnan(value)
 
 
