@@ -449,3 +449,9 @@ func TestTimeOfDayIsNoAge(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestTimeoutIsTemporary(t *testing.T) {
+	if !IsTemporary(&Problem{Status: http.StatusRequestTimeout}) {
+		t.Error("408 counts as final, although the server has not acted on the request")
+	}
+}

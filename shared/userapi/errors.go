@@ -84,7 +84,8 @@ func IsTemporary(err error) bool {
 	var p *Problem
 	if errors.As(err, &p) {
 		switch p.Status {
-		case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		case http.StatusRequestTimeout, // also for a spare connection that was first used when the server gave it up
+			http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
 		}
 		return false

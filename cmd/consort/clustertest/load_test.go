@@ -78,6 +78,7 @@ func (l *load) try(ctx context.Context, o *operation, r request) answer {
 	case a.status == http.StatusNotFound && r.key == "":
 		o.outcome = notFound
 	case a.status == 0 || a.status == http.StatusServiceUnavailable:
+	case a.status == http.StatusRequestTimeout: // a fault has held up the request, or its connection was long unused
 	case a.status == http.StatusUnauthorized && o.site != "": // the node's clock is wrong
 	case a.code == siteapi.CodeIncomplete: // the site uploads again
 	case a.status == http.StatusInternalServerError && (badDisk || l.badDisk.Load()):

@@ -18,7 +18,7 @@ def jobs_with_label(label):
 
 
 def test_lost_answers_give_one_job(proxy, name):
-    faults = [("status", None), ("cut", 10), ("status", 503)]
+    faults = [("status", None), ("cut", 10), ("status", 503), ("status", 408)]
     proxy.change = lambda answer: answer.path == "/api/v1/jobs" and faults and setattr(answer, *faults.pop())
     job = consort.connect(proxy.url)["probe"](input=b"data", settings={"RUNID": name})
     assert not faults

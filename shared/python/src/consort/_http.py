@@ -19,7 +19,7 @@ from ._nodes import NODES_HEADER, Nodes
 API = "/api/v1"
 _CONNECT_SECONDS = 10
 _STALL_SECONDS = 75  # without any data
-_TEMPORARY = (429, 502, 503, 504)
+_TEMPORARY = (408, 429, 502, 503, 504)
 
 Json = dict[str, Any]
 T = TypeVar("T")
