@@ -37,11 +37,12 @@ def result(outputs):
 def test_notebook(c, tmp_path, monkeypatch):
     """The kernel has no package consort: the notebook installs it from the server."""
     text = (REPOSITORY / "docs/python.ipynb").read_text().replace("http://127.0.0.1:8080", SERVER)
-    assert text.count(":200") == 1
-    notebook = nbformat.reads(text.replace(":200", f":{ROWS}"), 4)
+    whole, short = "log:2:64:200", f"log:2:64:{ROWS}"
+    assert text.count(whole) == 1
+    notebook = nbformat.reads(text.replace(whole, short), 4)
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     assert len(cells[0].source.splitlines()) <= 5
-    assert cells[0].source.replace(f":{ROWS}", ":200") + "\n" == recipe("From nothing to a table")
+    assert cells[0].source + "\n" == recipe("From nothing to a table").replace(whole, short)
 
     shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
     Path("packages").mkdir()
