@@ -22,7 +22,7 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
-# The race detector watches these packages only in "make soak"; docs/developing.md says why.
+# The race detector watches these packages only in "make soak"; docs/developers/contributing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
@@ -94,7 +94,7 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out o
 generate: ## Go code of the protobuf files, which needs protoc, and the script of the web pages
 	scripts/generate
 
-bench: ## the table of docs/benchmarks.md, measured on this machine
+bench: ## the table of docs/reference/benchmarks.md, measured on this machine
 	scripts/bench $(ARGS)
 
 fuzz: ## every fuzz target for FUZZTIME (default 10s)

@@ -24,10 +24,10 @@ import (
 // ProtectionAdvice returns what the administrator can do so that jobs cannot read the key or change the policy.
 func (c *Config) ProtectionAdvice() string {
 	if c.Batch.System == systemLocal {
-		return `install bubblewrap (bwrap), or see "What a code can do" in docs/agent.md`
+		return `install bubblewrap (bwrap), or see "What a code can do" in docs/sites/agent.md`
 	}
 
-	const page = `see "Protect the key and the policy" in docs/site-security.md`
+	const page = `see "Protect the key and the policy" in docs/sites/security.md`
 	dir, needsRoot := privateFolder(privateFolderCandidates(), c.Work)
 	if dir == "" {
 		return "this machine seems to have no disk that the compute nodes do not mount; " + page

@@ -131,7 +131,7 @@ func (s *Server) reachable(configured string, l net.Listener) string {
 func (s *Server) disk() (free uint64, problem string) {
 	bytes, _, _ := content.FreeSpace(s.cfg.Dir)
 	if low, _, err := s.files.LowSpace(); err != nil {
-		problem = "its folder content is lost or cannot be read; see docs/files.md"
+		problem = "its folder content is lost or cannot be read; see docs/operators/files.md"
 	} else if low {
 		problem = "its disk is nearly full"
 	}

@@ -14,7 +14,7 @@ import (
 	"consort/shared/definition"
 )
 
-// defaultVariables returns the table of variables in docs/job-definitions.md, except those that the wrapper and the
+// defaultVariables returns the table of variables in docs/reference/definition-toml.md, except those that the wrapper and the
 // batch system set. A variable with an empty value is not set.
 func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSecrets bool) map[string]string {
 	cores := strconv.Itoa(a.lease.Resources.NodeCores()) // without a launcher, the code has all cores of its node

@@ -15,7 +15,7 @@ import (
 )
 
 func TestVariablesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/job-definitions.md")
+	page, err := os.ReadFile("../../docs/reference/definition-toml.md")
 	if err != nil {
 		t.Fatal(err)
 	}

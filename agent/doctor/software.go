@@ -30,7 +30,7 @@ func (t *trials) checkSoftware(ctx context.Context) (all []Result) {
 		if errors.Is(err, attempt.ErrWaiting) {
 			result = t.problemUnlessWaiting(result.Check, err)
 		} else if err != nil {
-			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/software.md")
+			result = problem(result.Check, err.Error(), "correct [software."+name+"] in the policy; see docs/sites/software.md")
 		}
 		cancel()
 		all = append(all, result)

@@ -38,8 +38,8 @@ func TestGuidesForAuthors(t *testing.T) {
 		env := []string{"PATH=" + bin + ":/usr/bin:/bin", "HOME=" + dev.dir, "TMPDIR=" + dev.dir, "prefix=" + conda}
 		startShell(t, dev.dir, env, "sh", "-u").run(t, blocks, steps)
 	}
-	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/publishing.md")) })
-	for _, recipe := range strings.Split(readPage(t, "docs/recipes.md"), "\n## ")[1:] {
+	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md")) })
+	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")
 		t.Run(title, func(t *testing.T) {
 			if title == "Conda" && conda == "" {

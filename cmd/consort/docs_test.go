@@ -77,7 +77,7 @@ func TestReadmeWorks(t *testing.T) {
 	needReadmeClients(t)
 	dev := startDev(t)
 	for _, page := range []string{
-		"README.md", "docs/tour.md", "docs/sweeps.md", "docs/api.md", "docs/virtual-observatory.md",
+		"README.md", "docs/tour.md", "docs/users/sweeps.md", "docs/users/json-api.md", "docs/users/virtual-observatory.md",
 	} {
 		t.Run(page, func(t *testing.T) { runSnippets(t, dev, page) })
 	}
@@ -269,7 +269,7 @@ func (s *shell) output(t *testing.T) string {
 
 var metricPattern = regexp.MustCompile(`(?m)^# TYPE (consort_\w+) `)
 
-// checkMetricNames compares the names that docs/coordinator.md lists with those of a server that has run jobs.
+// checkMetricNames compares the names that docs/operators/coordinator.md lists with those of a server that has run jobs.
 func checkMetricNames(t *testing.T, dev *devServer) {
 	resp, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + dev.metrics + "/metrics")
 	if err != nil {
@@ -284,7 +284,7 @@ func checkMetricNames(t *testing.T, dev *devServer) {
 	for _, m := range metricPattern.FindAllStringSubmatch(string(body), -1) {
 		have = append(have, m[1])
 	}
-	compareNames(t, "docs/coordinator.md, Metrics", firstCells(t, "docs/coordinator.md", "Metrics"), have)
+	compareNames(t, "docs/operators/coordinator.md, Metrics", firstCells(t, "docs/operators/coordinator.md", "Metrics"), have)
 }
 
 // firstCells returns the first cells of the tables in a section, if they are in backticks.
@@ -321,9 +321,9 @@ func compareNames(t *testing.T, where string, documented, real []string) {
 // TestKeysAreDocumented compares the documented keys of configuration files with the structs in the code.
 func TestKeysAreDocumented(t *testing.T) {
 	for _, c := range []struct{ page, section, dir, typ string }{
-		{"docs/coordinator.md", "coordinator.toml", "coordinator", "File"},
-		{"docs/agent.md", "agent.toml", "agent", "configFile"},
-		{"docs/agent.md", "policy.toml", "agent/policy", "Policy"},
+		{"docs/operators/coordinator.md", "coordinator.toml", "coordinator", "File"},
+		{"docs/sites/agent.md", "agent.toml", "agent", "configFile"},
+		{"docs/sites/agent.md", "policy.toml", "agent/policy", "Policy"},
 	} {
 		compareNames(t, c.page+", "+c.section, firstCells(t, c.page, c.section), tomlKeys(t, c.dir, c.typ))
 	}
@@ -440,8 +440,8 @@ func TestFailpointsAreDocumented(t *testing.T) {
 			real[string(m[1])] = true
 		}
 	}
-	compareNames(t, "docs/developing.md, Failpoints and the kill matrix",
-		firstCells(t, "docs/developing.md", "Failpoints and the kill matrix"), slices.Sorted(maps.Keys(real)))
+	compareNames(t, "docs/developers/contributing.md, Failpoints and the kill matrix",
+		firstCells(t, "docs/developers/contributing.md", "Failpoints and the kill matrix"), slices.Sorted(maps.Keys(real)))
 }
 
 // TestDocumentedFilesAreValid loads the configuration files in the documentation as the programs do.
@@ -492,18 +492,13 @@ func checkCoordinatorFile(path string) error {
 	return err
 }
 
-// documentPages returns README.md and docs/*.md, relative to the repository.
+// documentPages returns README.md and all pages below docs, relative to the repository.
 func documentPages(t *testing.T) []string {
 	t.Helper()
 	all := []string{"README.md"}
-	entries, err := os.ReadDir(filepath.Join(repository, "docs"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".md") {
-			all = append(all, "docs/"+e.Name())
-		}
+	isPage := func(path string) bool { return strings.HasSuffix(path, ".md") }
+	for _, path := range findFiles(t, filepath.Join(repository, "docs"), isPage) {
+		all = append(all, strings.TrimPrefix(path, repository+"/"))
 	}
 	return all
 }
@@ -558,13 +553,13 @@ func TestDocumentsHaveShortLines(t *testing.T) {
 	}
 }
 
-// TestTokenHashCommand checks that the command in docs/coordinator.md makes a correct hash of a token.
+// TestTokenHashCommand checks that the command in docs/operators/coordinator.md makes a correct hash of a token.
 func TestTokenHashCommand(t *testing.T) {
 	testenv.Need(t, "sh", "sha256sum", "cut")
 	m := regexp.MustCompile("(?m)^<!-- hash -->\n```sh\n(.*)\n(.*)\n```$").FindStringSubmatch(readPage(t,
-		"docs/coordinator.md"))
+		"docs/operators/coordinator.md"))
 	if m == nil {
-		t.Fatal("docs/coordinator.md has no block after <!-- hash -->")
+		t.Fatal("docs/operators/coordinator.md has no block after <!-- hash -->")
 	}
 	dir := t.TempDir()
 	cmd := exec.Command("sh", "-euc", m[1]+"\n"+m[2])

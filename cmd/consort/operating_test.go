@@ -11,7 +11,7 @@ import (
 	"consort/shared/testenv"
 )
 
-// TestOperatingPageWorks runs every block of docs/operating.md on simulated hosts. Only systemd and DNS are replaced:
+// TestOperatingPageWorks runs every block of docs/operators/cluster.md on simulated hosts. Only systemd and DNS are replaced:
 // by testdata/systemctl, and by /etc/hosts.
 func TestOperatingPageWorks(t *testing.T) {
 	o := newOperator(t)
@@ -160,7 +160,7 @@ func newOperator(t *testing.T) *operator {
 	}
 
 	o := &operator{
-		t: t, page: readPage(t, "docs/operating.md"), used: map[string]bool{},
+		t: t, page: readPage(t, "docs/operators/cluster.md"), used: map[string]bool{},
 		shells: map[string]*shell{}, addresses: map[string]string{},
 	}
 	for i, name := range names {

@@ -34,12 +34,12 @@ timeout 2 ./consort-agent run --config ~/agent.toml 2>&1`
 const movedAgent = `./consort-agent move --config ~/agent.toml /local/safe
 /local/safe/consort-agent doctor --config /local/safe/agent.toml`
 
-// TestSiteAdminPageWorks runs the commands of docs/site-admin.md on a login node of a real Slurm cluster.
+// TestSiteAdminPageWorks runs the commands of docs/sites/join.md on a login node of a real Slurm cluster.
 func TestSiteAdminPageWorks(t *testing.T) {
 	testenv.Need(t, "bwrap", "setpriv", "curl", "sha256sum", "jq", "systemd-analyze")
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 	c := startCoordinator(t)
-	steps := snippets(t, readPage(t, "docs/site-admin.md"))
+	steps := snippets(t, readPage(t, "docs/sites/join.md"))
 
 	var blocks []string
 	for _, s := range steps {
@@ -181,7 +181,7 @@ func writeOwn(t *testing.T, path, text string) {
 	}
 }
 
-// TestSentFieldsAreDocumented compares the fields of all messages of an agent with docs/site-security.md.
+// TestSentFieldsAreDocumented compares the fields of all messages of an agent with docs/sites/security.md.
 func TestSentFieldsAreDocumented(t *testing.T) {
 	structs := structsOf(t, filepath.Join(repository, "shared/siteapi"))
 	sent := map[string]bool{}
@@ -192,13 +192,13 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 		}
 	}
 
-	_, section, _ := strings.Cut(readPage(t, "docs/site-security.md"), "the fields of all messages:\n")
+	_, section, _ := strings.Cut(readPage(t, "docs/sites/security.md"), "the fields of all messages:\n")
 	section, _, _ = strings.Cut(section, "\n\nPartitions")
 	var documented []string
 	for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(section, -1) {
 		documented = append(documented, m[1])
 	}
-	compareNames(t, "docs/site-security.md", documented, slices.Sorted(maps.Keys(sent)))
+	compareNames(t, "docs/sites/security.md", documented, slices.Sorted(maps.Keys(sent)))
 }
 
 // addFields adds the JSON names of the fields of a struct, and of the structs in it.
@@ -215,7 +215,7 @@ func addFields(structs map[string]*ast.StructType, name string, names map[string
 	}
 }
 
-// TestMistakesHaveRealMessages checks that the program still has the messages in docs/site-admin.md.
+// TestMistakesHaveRealMessages checks that the program still has the messages in docs/sites/join.md.
 func TestMistakesHaveRealMessages(t *testing.T) {
 	var code strings.Builder
 	for _, path := range goSources(t, repository) {
@@ -225,7 +225,7 @@ func TestMistakesHaveRealMessages(t *testing.T) {
 		}
 		code.Write(text)
 	}
-	for _, message := range firstCells(t, "docs/site-admin.md", "Common mistakes") {
+	for _, message := range firstCells(t, "docs/sites/join.md", "Common mistakes") {
 		if !strings.Contains(code.String(), message) {
 			t.Errorf("no program prints %q", message)
 		}

@@ -1,6 +1,6 @@
 // The replicated commands. Every change of a cluster's state is one of them.
 //
-// Rules (see also docs/developing.md, "Checklist: a command of the log"):
+// Rules (see also docs/developers/contributing.md, "Checklist: a command of the log"):
 //   - Field numbers only grow and are never reused.
 //   - No map fields: equal messages must have equal bytes.
 //   - A command has at most 64 KiB.

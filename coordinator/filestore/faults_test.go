@@ -164,7 +164,7 @@ func TestGuessedContent(t *testing.T) {
 	}, withoutPasses)
 }
 
-// TestRepairOfObjectByHand does what docs/files.md says about a lost file.
+// TestRepairOfObjectByHand does what docs/operators/files.md says about a lost file.
 func TestRepairOfObjectByHand(t *testing.T) {
 	withS3(t, 1, func(w *world) {
 		f := w.upload(0, random(1000))

@@ -19,7 +19,7 @@ import (
 	"consort/shared/uws"
 )
 
-// model is the state machine in a few lines, written from docs/architecture.md and the comments of command.proto.
+// model is the state machine in a few lines, written from docs/developers/architecture.md and the comments of command.proto.
 type model struct {
 	jobs     map[string]*modelJob
 	drained  bool     // the site obs

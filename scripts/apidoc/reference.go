@@ -16,7 +16,7 @@ import (
 
 const referenceHead = `# Reference of the JSON API
 
-[api.md](api.md) explains how to use the API. All paths are below ` + "`/api/v1`" + `. Any route can answer with a
+[The guide](../users/json-api.md) shows its use. All paths are below ` + "`/api/v1`" + `. Any route can answer with a
 [Problem](#problem). ` + "`scripts/generate`" + ` writes this page from the declarations of the routes.
 `
 
@@ -140,7 +140,7 @@ func typeText(s *jsonschema.Schema) string {
 	case s.AdditionalProperties != nil:
 		return "object of " + typeText(s.AdditionalProperties)
 	case len(s.Enum) > 0:
-		return "[phase](api.md#phases)"
+		return "[phase](../users/json-api.md#phases)"
 	case s.Format == "date-time":
 		return "time"
 	}

@@ -10,7 +10,7 @@ import (
 	"consort/shared/config"
 )
 
-const docsPage = "../../docs/job-definitions.md"
+const docsPage = "../../docs/reference/definition-toml.md"
 
 // block returns the first code block in a language.
 func block(t *testing.T, text, language string) string {

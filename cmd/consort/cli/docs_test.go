@@ -29,7 +29,7 @@ func checkLine(line string) error {
 }
 
 func TestDocumentedCommandsExist(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/command-line.md")
+	text, err := os.ReadFile("../../../docs/users/command-line.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	app := New("1.0.0")
 	each(app.Root(), func(cmd *cobra.Command) {
 		if !strings.Contains(string(text), "`"+cmd.CommandPath()) {
-			t.Errorf("docs/command-line.md does not describe %s", cmd.CommandPath())
+			t.Errorf("docs/users/command-line.md does not describe %s", cmd.CommandPath())
 		}
 	})
 }

@@ -56,7 +56,7 @@ def endless(c):
 
 def recipe(heading):
     """Return the first Python block below a heading of the manual, for the server of the tests."""
-    section = (REPOSITORY / "docs/python.md").read_text().split(f"\n## {heading}\n")[1]
+    section = (REPOSITORY / "docs/users/python.md").read_text().split(f"\n## {heading}\n")[1]
     return re.search(r"```python\n(.*?)```", section, re.DOTALL)[1].replace("http://127.0.0.1:8080", SERVER)
 
 

@@ -1,4 +1,4 @@
-"""Runs the notebook and the recipes of docs/python.md, and installs the package in both ways."""
+"""Runs the notebook and the recipes of docs/users/python.md, and installs the package in both ways."""
 
 import os
 import random
@@ -36,7 +36,7 @@ def result(outputs):
 
 def test_notebook(c, tmp_path, monkeypatch):
     """The kernel has no package consort: the notebook installs it from the server."""
-    text = (REPOSITORY / "docs/python.ipynb").read_text().replace("http://127.0.0.1:8080", SERVER)
+    text = (REPOSITORY / "docs/users/python.ipynb").read_text().replace("http://127.0.0.1:8080", SERVER)
     whole, short = "log:2:64:200", f"log:2:64:{ROWS}"
     assert text.count(whole) == 1
     notebook = nbformat.reads(text.replace(whole, short), 4)

@@ -1,4 +1,4 @@
-// embed.js: the elements <consort-form> and <consort-job> for the pages of portals; see docs/portals.md.
+// embed.js: the elements <consort-form> and <consort-job> for the pages of portals; see docs/users/portals.md.
 // "make generate" builds static/embed.min.js from this folder.
 //
 // The elements have no shadow tree, so the fonts, colours and rules of the page apply to them. They know no rules for
