@@ -3,11 +3,13 @@ package coordinator
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"consort/coordinator/agentfile"
 	"consort/coordinator/api"
 	"consort/coordinator/api/live"
+	"consort/coordinator/api/programs"
 	apiprov "consort/coordinator/api/prov"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/rest"
@@ -28,18 +30,23 @@ import (
 // routes returns the routes of all APIs and pages.
 func (s *Server) routes(guard *auth.Guard) ([]api.RouteGroup, error) {
 	feeds := live.New(s.hub)
+	finder := agentfile.NewFinder(s.cfg.AgentProgram, s.cfg.Version)
+	downloads, err := programs.New(finder, s.cfg.Version)
+	if err != nil {
+		return nil, fmt.Errorf("page of the programs: %w", err)
+	}
 	pages, err := s.pages(guard, feeds)
-	return append(s.apis(guard, s.Provenance, feeds), pages...), err
+	return slices.Concat(s.apis(guard, s.Provenance, feeds, finder), pages, []api.RouteGroup{downloads}), err
 }
 
 // apis returns the routes for programs.
-func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *live.Feeds) []api.RouteGroup {
+func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *live.Feeds,
+	program *agentfile.Finder) []api.RouteGroup {
 	authority := func() string {
 		_, authority := s.cluster()
 		return authority
 	}
 	crates := provformat.Crates{Jobs: s.jobs, Provenance: records, Authority: authority}
-	program := agentfile.NewFinder(s.cfg.AgentProgram, s.cfg.Version)
 	return []api.RouteGroup{
 		uws.New(uws.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
@@ -54,9 +61,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 		}),
 		wheel.Handlers{},
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
-		apisites.New(apisites.Config{
-			Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions, Program: program,
-		}),
+		apisites.New(apisites.Config{Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions}),
 	}
 }
 

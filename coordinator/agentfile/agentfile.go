@@ -1,81 +1,138 @@
-// Package agentfile finds the program consort-agent that a coordinator offers to its sites: the one next to its own
-// executable, if both are of the same version. So a site can always install an agent that fits the coordinators.
+// Package agentfile finds the programs that a coordinator offers for download: consort-agent for its sites, and consort
+// for its users. A package has them for all platforms. Without one, they are the programs next to the coordinator's own
+// executable. Only programs of the coordinator's version are offered, so they always fit.
 package agentfile
 
 import (
 	"context"
 	"crypto/sha256"
-	"debug/elf"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"time"
 )
 
 // ErrNone means that there is no program to offer. The message has the reason, and what the operator can do.
-var ErrNone = errors.New("this coordinator does not offer the program consort-agent")
+var ErrNone = errors.New("this coordinator does not offer the program")
 
-// Name is the name of the program.
-const Name = "consort-agent"
+// Names of the programs.
+const (
+	Name       = "consort-agent"
+	ClientName = "consort"
+)
 
-// versionTimeout limits how long the program may take to print its version.
-const versionTimeout = 10 * time.Second
-
-// Program is the program that sites can install.
+// Program is a program that can be downloaded.
 type Program struct {
 	Platform string // such as "linux-amd64"
 	SHA256   string // 64 lower-case hexadecimal digits
 	Size     int64  // bytes
 }
 
-// Finder finds the program. It examines the file again only after it has changed.
-type Finder struct {
-	path    string
-	version string
-
-	mu       sync.Mutex
-	examined fs.FileInfo // nil: no file yet
-	program  Program
-	err      error // why the examined file is not offered
+// source is a file that may be offered.
+type source struct {
+	path     string
+	platform string // empty: the file is not from a package, so its platform and version must be checked
 }
 
-// NewFinder returns a Finder for the program at path, which must have the version of the coordinator. If path is empty,
-// it is the file consort-agent next to the executable of this process.
+// examined is what is known about a file, until it changes.
+type examined struct {
+	file    fs.FileInfo
+	program Program
+	err     error // why the file is not offered
+}
+
+// Finder finds the programs. It examines a file again only after it has changed.
+type Finder struct {
+	agent   string
+	version string
+
+	mu    sync.Mutex
+	known map[string]examined // by path
+}
+
+// NewFinder returns a Finder for programs with the version of the coordinator. path is that of consort-agent, which need
+// not exist; the other files are found from there. If it is empty, it is next to the executable of this process.
 func NewFinder(path, version string) *Finder {
 	if path == "" {
 		own, _ := os.Executable() // Linux always knows it
 		path = filepath.Join(filepath.Dir(own), Name)
 	}
-	return &Finder{path: path, version: version}
+	return &Finder{agent: path, version: version, known: map[string]examined{}}
 }
 
-// Find describes the program, or fails with ErrNone.
-func (f *Finder) Find(ctx context.Context) (Program, error) {
-	file, program, err := f.Open(ctx)
+// Find describes the program with this name for each platform, or fails with ErrNone.
+func (f *Finder) Find(ctx context.Context, name string) ([]Program, error) {
+	sources, err := f.sources(name)
 	if err != nil {
-		return Program{}, err
+		return nil, err
 	}
-	return program, file.Close()
+
+	programs := make([]Program, len(sources))
+	for i, s := range sources {
+		var file *os.File
+		if file, programs[i], err = f.open(ctx, name, s); err != nil {
+			return nil, err
+		}
+		file.Close()
+	}
+	return programs, nil
 }
 
-// Open opens the program for a download, or fails with ErrNone. The caller must close the file.
-func (f *Finder) Open(ctx context.Context) (*os.File, Program, error) {
-	file, err := os.Open(f.path)
+// Open opens a program for a download, or fails with ErrNone. The caller must close the file.
+func (f *Finder) Open(ctx context.Context, name, platform string) (*os.File, Program, error) {
+	sources, err := f.sources(name)
+	if err != nil {
+		return nil, Program{}, err
+	}
+
+	var others []string
+	for _, s := range sources {
+		if s.platform != "" && s.platform != platform {
+			others = append(others, s.platform)
+			continue
+		}
+		file, program, err := f.open(ctx, name, s)
+		if err != nil || program.Platform == platform {
+			return file, program, err
+		}
+		file.Close()
+		others = append(others, program.Platform)
+	}
+	return nil, Program{}, fmt.Errorf("%w %s for %.40q, only for %s", ErrNone, name, platform, strings.Join(others, ", "))
+}
+
+// sources returns the files of a program: those of the package, or else the file next to the executable.
+func (f *Finder) sources(name string) ([]source, error) {
+	neighbour := f.agent
+	if name != Name {
+		neighbour = filepath.Join(filepath.Dir(f.agent), name)
+	}
+
+	packaged, err := f.packaged(name)
+	if len(packaged) > 0 {
+		return packaged, nil
+	}
+	if _, missing := os.Stat(neighbour); missing != nil && err != nil {
+		return nil, err
+	}
+	return []source{{path: neighbour}}, nil
+}
+
+func (f *Finder) open(ctx context.Context, name string, s source) (*os.File, Program, error) {
+	file, err := os.Open(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, Program{}, fmt.Errorf("%w: put the one of version %s next to the program consort", ErrNone, f.version)
+		return nil, Program{}, none(name, "put the one of version %s next to the program consort", f.version)
 	}
 	if err != nil {
-		return nil, Program{}, fmt.Errorf("%w: it cannot be read: %w", ErrNone, errors.Unwrap(err))
+		return nil, Program{}, none(name, "it cannot be read: %v", errors.Unwrap(err))
 	}
 
-	program, err := f.examine(ctx, file)
+	program, err := f.examine(ctx, name, s, file)
 	if err != nil {
 		file.Close()
 		return nil, Program{}, err
@@ -84,82 +141,43 @@ func (f *Finder) Open(ctx context.Context) (*os.File, Program, error) {
 }
 
 // examine describes an open file. It remembers the result until the file changes.
-func (f *Finder) examine(ctx context.Context, file *os.File) (Program, error) {
+func (f *Finder) examine(ctx context.Context, name string, s source, file *os.File) (Program, error) {
 	info, err := file.Stat()
 	if err != nil {
-		return Program{}, fmt.Errorf("examine %s: %w", Name, err)
+		return Program{}, fmt.Errorf("examine %s: %w", name, err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.examined != nil && os.SameFile(info, f.examined) && info.Size() == f.examined.Size() &&
-		info.ModTime().Equal(f.examined.ModTime()) {
-		return f.program, f.err
+	if last, ok := f.known[s.path]; ok && os.SameFile(info, last.file) && info.Size() == last.file.Size() &&
+		info.ModTime().Equal(last.file.ModTime()) {
+		return last.program, last.err
 	}
 
-	program, err := f.read(ctx, file)
+	program, err := f.read(ctx, name, s, file)
 	if ctx.Err() != nil { // the result is that of the request, not of the file
 		return Program{}, ctx.Err()
 	}
-	f.examined, f.program, f.err = info, program, err
+	f.known[s.path] = examined{info, program, err}
 	return program, err
 }
 
-func (f *Finder) read(ctx context.Context, file *os.File) (Program, error) {
-	platform, err := platformOf(file)
-	if err != nil {
-		return Program{}, fmt.Errorf("%w: the file next to the program consort is not a program for Linux", ErrNone)
-	}
-
-	version, err := versionOf(ctx, f.path)
-	if err != nil {
-		return Program{}, fmt.Errorf("%w: the one next to the program consort does not run on this machine", ErrNone)
-	}
-	if version != f.version {
-		return Program{}, fmt.Errorf("%w: the one next to the program consort has version %.40q instead of %q; "+
-			"install both from the same release", ErrNone, version, f.version)
+func (f *Finder) read(ctx context.Context, name string, s source, file *os.File) (Program, error) {
+	var err error
+	if s.platform == "" {
+		if s.platform, err = f.checkNeighbour(ctx, name, file); err != nil {
+			return Program{}, err
+		}
 	}
 
 	sum := sha256.New()
 	size, err := io.Copy(sum, io.NewSectionReader(file, 0, 1<<40))
 	if err != nil {
-		return Program{}, fmt.Errorf("read %s: %w", Name, err)
+		return Program{}, fmt.Errorf("read %s: %w", name, err)
 	}
-	return Program{Platform: platform, SHA256: hex.EncodeToString(sum.Sum(nil)), Size: size}, nil
+	return Program{Platform: s.platform, SHA256: hex.EncodeToString(sum.Sum(nil)), Size: size}, nil
 }
 
-// platforms are the names that Go uses for processors.
-var platforms = map[elf.Machine]string{
-	elf.EM_X86_64: "linux-amd64", elf.EM_AARCH64: "linux-arm64", elf.EM_PPC64: "linux-ppc64le",
-	elf.EM_RISCV: "linux-riscv64", elf.EM_S390: "linux-s390x",
-}
-
-func platformOf(file *os.File) (string, error) {
-	program, err := elf.NewFile(file)
-	if err != nil {
-		return "", err
-	}
-	platform, ok := platforms[program.Machine]
-	if !ok {
-		return "", fmt.Errorf("unknown processor %v", program.Machine)
-	}
-	return platform, nil
-}
-
-// versionOf asks the program for its version. The version is not in its build information, because release builds
-// remove paths from it.
-func versionOf(ctx context.Context, path string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, path, "version")
-	cmd.Env = []string{"PATH=/nonexistent"} // it needs nothing of the coordinator
-	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("ask %s for its version: %w", path, err)
-	}
-	version, ok := strings.CutPrefix(strings.TrimSpace(string(out)), Name+" ")
-	if !ok {
-		return "", fmt.Errorf("%s is another program", path)
-	}
-	return version, nil
+// none returns ErrNone with a reason.
+func none(name, reason string, args ...any) error {
+	return fmt.Errorf("%w %s: %s", ErrNone, name, fmt.Sprintf(reason, args...))
 }

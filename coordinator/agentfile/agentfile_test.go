@@ -17,7 +17,7 @@ import (
 func TestOffersOwnVersion(t *testing.T) {
 	path := testenv.Build{}.Programs(t).CopyTo(t, t.TempDir()).Agent
 	f := NewFinder(path, testenv.Version)
-	file, program, err := f.Open(t.Context())
+	file, program, err := f.Open(t.Context(), Name, "linux-"+runtime.GOARCH)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,9 +31,17 @@ func TestOffersOwnVersion(t *testing.T) {
 		t.Errorf("got %+v, want %+v", program, want)
 	}
 
-	if _, err := NewFinder(path, "1.2.4").Find(t.Context()); !errors.Is(err, ErrNone) ||
+	if _, err := NewFinder(path, "1.2.4").Find(t.Context(), Name); !errors.Is(err, ErrNone) ||
 		!strings.Contains(err.Error(), `has version "test" instead of "1.2.4"`) {
 		t.Errorf("another version: %v", err)
+	}
+
+	if got, err := f.Find(t.Context(), ClientName); err != nil || len(got) != 1 || got[0].Platform != program.Platform {
+		t.Errorf("the client next to the agent: got %+v, %v; want one for %s", got, err, program.Platform)
+	}
+	if _, _, err := f.Open(t.Context(), Name, "linux-mips"); !errors.Is(err, ErrNone) ||
+		!strings.Contains(err.Error(), "only for "+program.Platform) {
+		t.Errorf("another platform: got %v, want an error that names %s", err, program.Platform)
 	}
 
 	// An upgrade replaces the file while the coordinator runs.
@@ -41,7 +49,7 @@ func TestOffersOwnVersion(t *testing.T) {
 	if err := errors.Join(os.Remove(path), os.WriteFile(path, script, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Find(t.Context()); !errors.Is(err, ErrNone) ||
+	if _, err := f.Find(t.Context(), Name); !errors.Is(err, ErrNone) ||
 		!strings.Contains(err.Error(), "not a program for Linux") {
 		t.Errorf("after a change of the file: %v", err)
 	}
@@ -64,7 +72,7 @@ func TestNothingToOffer(t *testing.T) {
 		"":     "put the one of version 1 next to the program consort", // next to the test's executable
 		broken: "does not run on this machine",
 	} {
-		_, err := NewFinder(path, "1").Find(t.Context())
+		_, err := NewFinder(path, "1").Find(t.Context(), Name)
 		if !errors.Is(err, ErrNone) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}

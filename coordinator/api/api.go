@@ -6,7 +6,7 @@
 //	       /sync, /descriptor                     DALI and DataLink
 //	rest   /api/v1                                JSON for the command line and portals
 //	prov   /provsap, /id, /prov, /ns              provenance
-//	sites  /sites/v1, /agent                      agents, and their program
+//	sites  /sites/v1                              agents
 //
 // A request passes the middleware in the order of New. Package request reads what clients send, package response sends
 // large answers, and package httperror decides which status an error becomes.

@@ -268,6 +268,9 @@ type AgentProgram struct {
 // .sha256 behind it, the answer is the hash of the program, in the format of sha256sum.
 const AgentPath = "/agent/"
 
+// ClientPath is the same as AgentPath for the program consort, with platforms such as darwin-arm64.
+const ClientPath = "/client/"
+
 // SHA256Header is the header with the SHA-256 of the program, in hexadecimal.
 const SHA256Header = "X-Content-Sha256"
 

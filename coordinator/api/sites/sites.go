@@ -1,5 +1,5 @@
 // Package sites is the API for agents at /sites/v1. Package siteapi has its messages. Each request has a token that the
-// site's key signed, except the enrolment, which brings the key. The program consort-agent itself is at /agent.
+// site's key signed, except the enrolment, which brings the key.
 package sites
 
 import (
@@ -10,7 +10,6 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
@@ -21,7 +20,6 @@ import (
 	"consort/shared/failpoint"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
-	"consort/shared/userapi"
 )
 
 const (
@@ -37,7 +35,6 @@ type Config struct {
 	Attempts *attempts.Service
 	// Definitions has the files that an administrator wants to see before allowing them.
 	Definitions *definitions.Service
-	Program     *agentfile.Finder // the program consort-agent
 }
 
 // Handlers answers the requests.
@@ -48,7 +45,6 @@ func New(cfg Config) *Handlers { return &Handlers{cfg} }
 
 // AddRoutes adds the routes.
 func (h *Handlers) AddRoutes(r fiber.Router) {
-	r.Get(userapi.AgentPath+":platform", h.getProgram)
 	r.Get(siteapi.SelfPath, h.getSelf)
 	r.Get(siteapi.DefinitionPath+"/:name", h.getDefinition)
 	r.Get(siteapi.DefinitionPath+"/:name/files/:sha256", h.getDefinitionFile)
