@@ -1,6 +1,6 @@
 # Consort. "make run" starts everything on this machine; "make test" needs only Go and a shell.
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION := $(firstword $(shell scripts/version))
 LDFLAGS := -s -w -X consort/shared/telemetry.version=$(VERSION)
 TOOLS   := .cache/bin
 
@@ -36,7 +36,7 @@ SOAKTIME ?= 30m
 export CGO_ENABLED ?= 0
 export PATH := $(PATH):$(CURDIR)/$(TOOLS)
 
-.PHONY: run build install uninstall s3-server test test-all soak soak-cluster mutants lint generate bench fuzz clean
+.PHONY: run build install uninstall release s3-server test test-all soak soak-cluster mutants lint generate bench fuzz clean
 
 run: build ## build, then coordinator, content store and one local site on loopback
 	@exec bin/consort dev $(ARGS)
@@ -51,6 +51,10 @@ install: build ## both programs into PREFIX/bin
 
 uninstall:
 	rm -f "$(TARGET)/consort" "$(TARGET)/consort-agent"
+
+release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms; settings of Go would change their bytes
+	rm -rf dist
+	GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
 
 test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
 	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
@@ -85,6 +89,8 @@ lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out o
 	@files=$$(git ls-files --cached --others --exclude-standard '*.go' | xargs gofmt -l); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	go vet ./...
 	go vet -tags failpoint ./shared/failpoint
+	GOOS=darwin GOARCH=arm64 go build -trimpath -o /dev/null ./cmd/consort
+	GOOS=windows GOARCH=amd64 go build -trimpath -o /dev/null ./cmd/consort
 	$(TOOLS)/staticcheck ./...
 	@dead=$$($(TOOLS)/deadcode ./cmd/...); [ -z "$$dead" ] || { echo "no program reaches:"; echo "$$dead"; exit 1; }
 	scripts/generate --check
@@ -107,4 +113,4 @@ $(TOOLS)/%: scripts/tools/go.mod scripts/tools/go.sum
 	go build -C scripts/tools -o ../../$@ $$(go list -C scripts/tools tool | grep '/$*$$')
 
 clean:
-	rm -rf bin .cache
+	rm -rf bin dist .cache
