@@ -75,6 +75,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race $$(go list ./... | grep -E "$$WITHOUT_RACE")
 	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms' -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestSlurms ./cmd/consort/worldtest -soak

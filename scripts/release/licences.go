@@ -36,10 +36,12 @@ var licenceName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([
 type goPackage struct {
 	ImportPath, Dir string
 	EmbedFiles      []string
-	Module          *struct {
-		Path, Version, Dir string
-		Main               bool
-	}
+	Module          *goModule
+}
+
+type goModule struct {
+	Path, Version, Dir string
+	Main               bool
 }
 
 // collectLicences reads the licences of all packages that are linked into any program.
