@@ -70,7 +70,7 @@ func (b *BatchCheck) Check(ctx context.Context) []batch.Finding {
 func (b *BatchCheck) checkSandbox() batch.Finding {
 	if _, err := (&Agent{cfg: b.cfg, logger: b.cfg.Logger}).newSandbox(); err != nil {
 		return batch.Finding{Subject: "sandbox", Problem: "jobs run without a sandbox: " + err.Error(),
-			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/agent.md`}
+			Fix: `install bubblewrap, or see "What a code can do" in docs/sites/sandbox.md`}
 	}
 	return batch.Finding{Subject: "sandbox", Detail: "bubblewrap keeps jobs from the agent's files"}
 }

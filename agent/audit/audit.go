@@ -1,6 +1,6 @@
 // Package audit writes what ran at a site, for whom, and by which rule of the policy: one line of JSON for each lease
 // that is accepted or refused, each submit and each end. Administrators write scripts against this format, so fields
-// are only added. It is documented in docs/sites/agent.md, section "Audit".
+// are only added. It is documented under "Audit" in docs/reference/agent-command-line.md.
 //
 // Problems of the disk never stop a job or the agent. The lines that could not be written are counted, and the next
 // line reports their number.

@@ -23,13 +23,13 @@ func newCoordinatorCommand() *cobra.Command {
 		Use:   "coordinator",
 		Short: "Run the server of a federation",
 		Long: `Run a coordinator: the server that accepts jobs from users, gives them to the sites and stores their
-results. Its configuration is coordinator.toml; docs/operators/coordinator.md describes every key.
+results. Its configuration is coordinator.toml; docs/reference/coordinator-toml.md describes every key.
 
 When the server is ready, it prints a line that begins with "ready" on standard output. Ctrl-C and SIGTERM stop it
 within five seconds; jobs at the sites continue.
 
-The first coordinator is a cluster of one. Further ones join it with --join; see docs/operators/cluster.md. They are ready when
-they have caught up, and while most of the coordinators run.
+The first coordinator is a cluster of one. Further ones join it with --join; see docs/operators/cluster.md.
+They are ready when they have caught up, and while most of the coordinators run.
 
 Invite sites with "consort site add". Each of them runs consort-agent.`,
 		Example: `  consort coordinator --config /etc/consort/coordinator.toml

@@ -47,6 +47,16 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
+// readPages returns several pages as one text.
+func readPages(t *testing.T, pages ...string) string {
+	t.Helper()
+	var all strings.Builder
+	for _, page := range pages {
+		all.WriteString(readPage(t, page))
+	}
+	return all.String()
+}
+
 // snippet is a shell block of a page that the tests run. The comment above it, "<!-- run: EXPRESSION -->", gives the
 // expression that its output must match.
 type snippet struct {
@@ -78,6 +88,7 @@ func TestReadmeWorks(t *testing.T) {
 	dev := startDev(t)
 	for _, page := range []string{
 		"README.md", "docs/tour.md", "docs/users/sweeps.md", "docs/users/json-api.md", "docs/users/virtual-observatory.md",
+		"docs/reference/uws.md",
 	} {
 		t.Run(page, func(t *testing.T) { runSnippets(t, dev, page) })
 	}
@@ -269,7 +280,7 @@ func (s *shell) output(t *testing.T) string {
 
 var metricPattern = regexp.MustCompile(`(?m)^# TYPE (consort_\w+) `)
 
-// checkMetricNames compares the names that docs/operators/coordinator.md lists with those of a server that has run jobs.
+// checkMetricNames compares the names that docs/reference/metrics.md lists with those of a server that has run jobs.
 func checkMetricNames(t *testing.T, dev *devServer) {
 	resp, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + dev.metrics + "/metrics")
 	if err != nil {
@@ -284,7 +295,7 @@ func checkMetricNames(t *testing.T, dev *devServer) {
 	for _, m := range metricPattern.FindAllStringSubmatch(string(body), -1) {
 		have = append(have, m[1])
 	}
-	compareNames(t, "docs/operators/coordinator.md, Metrics", firstCells(t, "docs/operators/coordinator.md", "Metrics"), have)
+	compareNames(t, "docs/reference/metrics.md", firstCells(t, "docs/reference/metrics.md", "Metrics"), have)
 }
 
 // firstCells returns the first cells of the tables in a section, if they are in backticks.
@@ -320,12 +331,12 @@ func compareNames(t *testing.T, where string, documented, real []string) {
 
 // TestKeysAreDocumented compares the documented keys of configuration files with the structs in the code.
 func TestKeysAreDocumented(t *testing.T) {
-	for _, c := range []struct{ page, section, dir, typ string }{
-		{"docs/operators/coordinator.md", "coordinator.toml", "coordinator", "File"},
-		{"docs/sites/agent.md", "agent.toml", "agent", "configFile"},
-		{"docs/sites/agent.md", "policy.toml", "agent/policy", "Policy"},
+	for _, c := range []struct{ page, dir, typ string }{
+		{"docs/reference/coordinator-toml.md", "coordinator", "File"},
+		{"docs/reference/agent-toml.md", "agent", "configFile"},
+		{"docs/reference/policy-toml.md", "agent/policy", "Policy"},
 	} {
-		compareNames(t, c.page+", "+c.section, firstCells(t, c.page, c.section), tomlKeys(t, c.dir, c.typ))
+		compareNames(t, c.page, firstCells(t, c.page, "Keys"), tomlKeys(t, c.dir, c.typ))
 	}
 }
 
@@ -440,8 +451,8 @@ func TestFailpointsAreDocumented(t *testing.T) {
 			real[string(m[1])] = true
 		}
 	}
-	compareNames(t, "docs/developers/contributing.md, Failpoints and the kill matrix",
-		firstCells(t, "docs/developers/contributing.md", "Failpoints and the kill matrix"), slices.Sorted(maps.Keys(real)))
+	compareNames(t, "docs/developers/testing.md, Failpoints and the kill matrix",
+		firstCells(t, "docs/developers/testing.md", "Failpoints and the kill matrix"), slices.Sorted(maps.Keys(real)))
 }
 
 // TestDocumentedFilesAreValid loads the configuration files in the documentation as the programs do.
@@ -505,25 +516,33 @@ func documentPages(t *testing.T) []string {
 
 // TestLinksInDocuments checks that files and headings exist to which documents link.
 func TestLinksInDocuments(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	code := regexp.MustCompile("(?ms)^```.*?^```$") // codes["x"](y) is no link
 	for _, page := range documentPages(t) {
-		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(readPage(t, page), ""), -1) {
-			if strings.Contains(m[1], "://") {
-				continue
-			}
-			path, anchor, _ := strings.Cut(m[1], "#")
+		for _, link := range localLinks(readPage(t, page)) {
+			path, anchor, _ := strings.Cut(link, "#")
 			target := page
 			if path != "" {
 				target = filepath.Join(filepath.Dir(page), path)
 			}
 			if _, err := os.Stat(filepath.Join(repository, target)); err != nil {
-				t.Errorf("%s: link to %s: %v", page, m[1], err)
+				t.Errorf("%s: link to %s: %v", page, link, err)
 			} else if anchor != "" && !slices.Contains(anchors(readPage(t, target)), anchor) {
-				t.Errorf("%s: link to %s: the heading does not exist", page, m[1])
+				t.Errorf("%s: link to %s: the heading does not exist", page, link)
 			}
 		}
 	}
+}
+
+// localLinks returns the targets of the links of a page, except those with a scheme.
+func localLinks(page string) []string {
+	code := regexp.MustCompile("(?ms)^```.*?^```$") // codes["x"](y) is no link
+	link := regexp.MustCompile(`(?m)\]\(([^)\s]+)\)|^\[\d+\]: (\S+)$`)
+	var all []string
+	for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(page, ""), -1) {
+		if target := m[1] + m[2]; !strings.Contains(target, "://") {
+			all = append(all, target)
+		}
+	}
+	return all
 }
 
 // anchors returns the link targets of the headings of a page, as code hosts make them.
@@ -553,13 +572,13 @@ func TestDocumentsHaveShortLines(t *testing.T) {
 	}
 }
 
-// TestTokenHashCommand checks that the command in docs/operators/coordinator.md makes a correct hash of a token.
+// TestTokenHashCommand checks that the command in docs/operators/setup.md makes a correct hash of a token.
 func TestTokenHashCommand(t *testing.T) {
 	testenv.Need(t, "sh", "sha256sum", "cut")
 	m := regexp.MustCompile("(?m)^<!-- hash -->\n```sh\n(.*)\n(.*)\n```$").FindStringSubmatch(readPage(t,
-		"docs/operators/coordinator.md"))
+		"docs/operators/setup.md"))
 	if m == nil {
-		t.Fatal("docs/operators/coordinator.md has no block after <!-- hash -->")
+		t.Fatal("docs/operators/setup.md has no block after <!-- hash -->")
 	}
 	dir := t.TempDir()
 	cmd := exec.Command("sh", "-euc", m[1]+"\n"+m[2])

@@ -28,7 +28,7 @@ func TestMutantsApply(t *testing.T) {
 		} {
 			cmd.Dir = repository
 			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Errorf("%s: %v: %v; see docs/developers/contributing.md\n%s", patch, cmd, err, out)
+				t.Errorf("%s: %v: %v; see docs/developers/testing.md\n%s", patch, cmd, err, out)
 			}
 		}
 	}

@@ -11,8 +11,14 @@ import (
 	"consort/shared/testenv"
 )
 
-// TestOperatingPageWorks runs every block of docs/operators/cluster.md on simulated hosts. Only systemd and DNS are replaced:
-// by testdata/systemctl, and by /etc/hosts.
+// operatingPages are the pages with the steps and alarms of a cluster.
+var operatingPages = []string{
+	"docs/operators/cluster.md", "docs/operators/load-balancer.md", "docs/operators/nodes.md",
+	"docs/operators/upgrade.md", "docs/operators/backup.md", "docs/operators/recover.md", "docs/operators/monitoring.md",
+}
+
+// TestOperatingPageWorks runs every block of operatingPages on simulated hosts. Only systemd and DNS are replaced: by
+// testdata/systemctl, and by /etc/hosts.
 func TestOperatingPageWorks(t *testing.T) {
 	o := newOperator(t)
 	o.setUpCluster()
@@ -55,7 +61,7 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.runJob()
 
 	if blocks := strings.Count(o.page, "```") / 2; len(o.used) != blocks {
-		t.Errorf("the page has %d blocks, and only these were run: %v", blocks, o.used)
+		t.Errorf("the pages have %d blocks, and only these were run: %v", blocks, o.used)
 	}
 }
 
@@ -123,7 +129,7 @@ func (o *operator) wantResult(job string, curlOptions ...string) {
 // operator has a root shell on each host. The host "you" is also a site.
 type operator struct {
 	t         *testing.T
-	page      string
+	page      string            // all of operatingPages
 	used      map[string]bool   // names of blocks
 	values    map[string]string // for the words that a reader replaces
 	shells    map[string]*shell
@@ -160,7 +166,7 @@ func newOperator(t *testing.T) *operator {
 	}
 
 	o := &operator{
-		t: t, page: readPage(t, "docs/operators/cluster.md"), used: map[string]bool{},
+		t: t, page: readPages(t, operatingPages...), used: map[string]bool{},
 		shells: map[string]*shell{}, addresses: map[string]string{},
 	}
 	for i, name := range names {
@@ -195,7 +201,7 @@ func (o *operator) setCommonName(hosts ...string) {
 func (o *operator) block(name string) string {
 	_, text, found := strings.Cut(o.page, "<!-- step: "+name+" -->\n```sh\n")
 	if !found {
-		o.t.Fatalf("the page has no step %s", name)
+		o.t.Fatalf("no page has the step %s", name)
 	}
 	o.used[name] = true
 	text, _, _ = strings.Cut(text, "\n```")

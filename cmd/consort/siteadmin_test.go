@@ -34,12 +34,14 @@ timeout 2 ./consort-agent run --config ~/agent.toml 2>&1`
 const movedAgent = `./consort-agent move --config ~/agent.toml /local/safe
 /local/safe/consort-agent doctor --config /local/safe/agent.toml`
 
-// TestSiteAdminPageWorks runs the commands of docs/sites/join.md on a login node of a real Slurm cluster.
+// TestSiteAdminPageWorks runs the commands of docs/sites/join.md, and of the pages that continue it, on a login node
+// of a real Slurm cluster.
 func TestSiteAdminPageWorks(t *testing.T) {
 	testenv.Need(t, "bwrap", "setpriv", "curl", "sha256sum", "jq", "systemd-analyze")
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 	c := startCoordinator(t)
-	steps := snippets(t, readPage(t, "docs/sites/join.md"))
+	steps := snippets(t, readPages(t,
+		"docs/sites/join.md", "docs/sites/daily.md", "docs/sites/allow.md", "docs/sites/troubleshooting.md"))
 
 	var blocks []string
 	for _, s := range steps {
@@ -215,7 +217,7 @@ func addFields(structs map[string]*ast.StructType, name string, names map[string
 	}
 }
 
-// TestMistakesHaveRealMessages checks that the program still has the messages in docs/sites/join.md.
+// TestMistakesHaveRealMessages checks that the programs still have the messages of the pages for troubleshooting.
 func TestMistakesHaveRealMessages(t *testing.T) {
 	var code strings.Builder
 	for _, path := range goSources(t, repository) {
@@ -225,9 +227,15 @@ func TestMistakesHaveRealMessages(t *testing.T) {
 		}
 		code.Write(text)
 	}
-	for _, message := range firstCells(t, "docs/sites/join.md", "Common mistakes") {
-		if !strings.Contains(code.String(), message) {
-			t.Errorf("no program prints %q", message)
+	for _, c := range []struct{ page, section string }{
+		{"docs/sites/troubleshooting.md", "Common mistakes"},
+		{"docs/sites/troubleshooting.md", "Warnings about the sandbox"},
+		{"docs/operators/troubleshooting.md", "The coordinator does not start"},
+	} {
+		for _, message := range firstCells(t, c.page, c.section) {
+			if !strings.Contains(code.String(), message) {
+				t.Errorf("%s: no program prints %q", c.page, message)
+			}
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (a *App) clusterCommand() *cobra.Command {
 	cmd := commandGroup("cluster", "Add, check and remove coordinators",
 		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. Most commands need the
-token of an operator, and can use any node as the server. docs/operators/cluster.md has the procedures.`,
+token of an operator, and can use any node as the server. The procedures begin in docs/operators/cluster.md.`,
 		a.clusterStatusCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(),
 		a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand())
 	cmd.GroupID = GroupServe
@@ -207,7 +207,7 @@ command fails if a node differs or does not answer.`,
 			case err != nil:
 				return err
 			case slices.ContainsFunc(result.Nodes, func(n userapi.NodeHash) bool { return n.Differs }):
-				return errors.New(`the states differ; see "Alarms" in docs/operators/cluster.md`)
+				return errors.New(`the states differ; see "Another state" in docs/operators/troubleshooting.md`)
 			case !result.Equal:
 				return errors.New("not all nodes have answered; the others have the same state")
 			}

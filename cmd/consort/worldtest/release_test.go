@@ -127,7 +127,7 @@ func (o *observatory) raiseLevel() {
 	}
 }
 
-// upgradeThreeNodes follows "Restart and upgrade" in docs/operators/cluster.md, while an old agent runs a job.
+// upgradeThreeNodes follows "Restart and upgrade" in docs/operators/upgrade.md, while an old agent runs a job.
 func upgradeThreeNodes(t *testing.T, release testenv.Release) {
 	o := newObservatory(t, release, clusterConfig(t))
 	first := o.standalone
