@@ -1,0 +1,101 @@
+package main
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// TestIndexListsEveryPage checks that readers can find each page from docs/README.md.
+func TestIndexListsEveryPage(t *testing.T) {
+	const index = "docs/README.md"
+	listed := map[string]bool{index: true}
+	for _, link := range localLinks(readPage(t, index)) {
+		file, _, _ := strings.Cut(link, "#")
+		listed[path.Join("docs", file)] = true
+	}
+
+	for _, page := range documentPages(t) {
+		if strings.HasPrefix(page, "docs/") && !listed[page] {
+			t.Errorf("%s has no link to %s", index, page)
+		}
+	}
+}
+
+// pageMention matches the path of a page, with the name of a section in quotes before or after it.
+var pageMention = regexp.MustCompile(`(?:"([^"\\\n]+)\\?" in )?\b(docs/[\w/-]+\.md)\b(?:, "([A-Z][^"\n]+)"\))?`)
+
+// TestSourcesNameRealPages checks that the pages and sections exist to which messages and comments send their readers.
+func TestSourcesNameRealPages(t *testing.T) {
+	sections := 0
+	for _, source := range findFiles(t, repository, isSource) {
+		text, err := os.ReadFile(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, m := range pageMention.FindAllStringSubmatch(string(text), -1) {
+			page, section := m[2], m[1]+m[3]
+			content, err := os.ReadFile(filepath.Join(repository, page))
+			if err != nil {
+				t.Errorf("%s names %s: %v", source, page, err)
+				continue
+			}
+			if section == "" {
+				continue
+			}
+			sections++
+			if !strings.Contains(string(content), "# "+section+"\n") {
+				t.Errorf("%s names the section %q, but %s has no such heading", source, section, page)
+			}
+		}
+	}
+	if sections == 0 {
+		t.Error("no source names a section; pageMention must be wrong")
+	}
+}
+
+// isSource reports whether a file is code or configuration. Test data can be output of old releases, and Markdown has
+// its own test of links.
+func isSource(file string) bool {
+	name, _ := filepath.Rel(repository, file)
+	if strings.Contains(name, "/testdata/") {
+		return false
+	}
+	if filepath.Ext(name) == "" {
+		return name == "Makefile" || strings.HasPrefix(name, "scripts/") || strings.HasPrefix(name, "packaging/")
+	}
+	return slices.Contains([]string{".go", ".proto", ".py", ".ts", ".mjs", ".sh", ".toml", ".html", ".service"},
+		filepath.Ext(name))
+}
+
+// TestLayersAreDocumented compares the table of layers with the layers that TestImportsGoDown enforces.
+func TestLayersAreDocumented(t *testing.T) {
+	const page = "docs/developers/architecture.md"
+	_, section, _ := strings.Cut(readPage(t, page), "\n## Layers\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	documented := map[string]string{}
+	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| ([^|]+) \|`).FindAllStringSubmatch(section, -1) {
+		for name := range strings.SplitSeq(row[2], ", ") {
+			documented[path.Join("coordinator", strings.Trim(name, "`"))] = row[1]
+		}
+	}
+
+	enforced := map[string]string{}
+	for i, layer := range layers {
+		for _, name := range layer {
+			enforced[name] = strconv.Itoa(i + 1)
+		}
+	}
+	if diff := cmp.Diff(enforced, documented); diff != "" {
+		t.Errorf("layer of each package (-imports_test.go +%s):\n%s", page, diff)
+	}
+}
