@@ -28,13 +28,25 @@ func checkLine(line string) error {
 	return cmd.ValidateArgs(cmd.Flags().Args())
 }
 
-func TestDocumentedCommandsExist(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/users/command-line.md")
-	if err != nil {
-		t.Fatal(err)
+// readPages returns pages of the manual, one after the other.
+func readPages(t *testing.T, pages ...string) (all string) {
+	t.Helper()
+	for _, page := range pages {
+		text, err := os.ReadFile("../../../docs/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all += string(text)
 	}
+	return all
+}
+
+func TestDocumentedCommandsExist(t *testing.T) {
+	reference := readPages(t, "reference/command-line.md")
+	tasks := readPages(t, "users/command-line.md", "users/login.md", "users/downloads.md", "users/sharing.md",
+		"users/notices.md", "users/troubleshooting.md")
 	calls := 0
-	for i, block := range strings.Split(string(text), "```") {
+	for i, block := range strings.Split(reference+tasks, "```") {
 		if i%2 == 0 {
 			continue
 		}
@@ -52,8 +64,8 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	}
 	app := New("1.0.0")
 	each(app.Root(), func(cmd *cobra.Command) {
-		if !strings.Contains(string(text), "`"+cmd.CommandPath()) {
-			t.Errorf("docs/users/command-line.md does not describe %s", cmd.CommandPath())
+		if !strings.Contains(reference, "`"+cmd.CommandPath()) {
+			t.Errorf("docs/reference/command-line.md does not describe %s", cmd.CommandPath())
 		}
 	})
 }
