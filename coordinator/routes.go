@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/web"
 	"consort/coordinator/api/web/authorpage"
 	"consort/coordinator/api/web/codeform"
+	"consort/coordinator/api/web/helppage"
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/api/web/sweeppage"
 	"consort/coordinator/api/wheel"
@@ -103,7 +104,12 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}
-	return []api.RouteGroup{lists, form, job, sweep, authors}, nil // lists is first: its /jobs/live also matches /jobs/:id
+	help, err := helppage.New()
+	if err != nil {
+		return nil, fmt.Errorf("help pages: %w", err)
+	}
+	// lists is first: its /jobs/live also matches /jobs/:id.
+	return []api.RouteGroup{lists, form, job, sweep, authors, help}, nil
 }
 
 // openID returns the providers at which users can log in.

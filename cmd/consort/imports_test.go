@@ -61,6 +61,8 @@ var rules = []rule{
 	{"the agent runs on login nodes, so it must be small: without database, Raft and web server",
 		forbidLinking(module+"/cmd/consort-agent",
 			"github.com/hashicorp/raft", "github.com/dgraph-io/badger/v4", "github.com/gofiber/fiber/v2", "html/template")},
+	{"only the help pages embed the manual, so that it is not in the agent, nor in a client without the server",
+		forbid(outside("coordinator/api/web/helppage"), under("docs"))},
 }
 
 // layers are the packages of the coordinator from top to bottom. Packages below coordinator/api belong to its layer.
@@ -318,6 +320,7 @@ func TestImportRules(t *testing.T) {
 		{api + "/httperror", api + "/request", "imports go down"},
 		{"consort/coordinator/novel", state, "has no layer"},
 		{"consort/agent", "html/template", "login nodes"},
+		{"consort/agent", "consort/docs", "only the help pages"},
 		{"github.com/spf13/cobra", "github.com/dgraph-io/badger/v4",
 			"consort-agent → github.com/spf13/cobra → github.com/dgraph-io"},
 	} {

@@ -26,7 +26,7 @@ var layoutFiles embed.FS
 // Page is a web page.
 type Page struct {
 	Title   string
-	Section string // the entry of the main menu: "codes", "jobs", "publish", or ""
+	Section string // the entry of the main menu: "codes", "jobs", "publish", "help", or ""
 	Live    string // address of the event stream that updates the page; "" for a page that does not change
 	Content any    // for the template
 	// Connect has origins that scripts of this page may connect to, besides our own.

@@ -36,6 +36,8 @@ type accountPage struct {
 	PasswordURL      string
 	NewToken         string // shown once
 	Providers        providerTable
+
+	Root string // for links to the manual
 }
 
 // usedLimit is a limit and how much of it is used.
@@ -80,6 +82,7 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string) error {
 		return err
 	}
 	content := &accountPage{
+		Root: page.Root(c),
 		Name: cmp.Or(p.Owner(), "Anonymous"), FullName: u.User.GetFullName(), Email: u.User.GetEmail(),
 		Roles: strings.Join(u.User.GetRoles(), ", "), Groups: strings.Join(u.User.GetGroups(), ", "),
 		Jobs:    usedLimit{u.UsedJobs, u.MaxJobs, page.Number(u.UsedJobs), page.Number(u.MaxJobs)},

@@ -32,6 +32,8 @@ type codesPage struct {
 	Running, Failed      []attention
 	Welcome              *welcome // nil if the operator has no text
 	IsVisitor            bool     // must log in to run a code, and sees nothing about sites and jobs
+
+	Root string // for links to the manual
 }
 
 // code is a code that users can run.
@@ -127,7 +129,7 @@ func (h *Handlers) newOverview(c *fiber.Ctx) (*overview, error) {
 
 // load reads the jobs that need attention.
 func (o *overview) load(ctx context.Context) (*codesPage, error) {
-	p := &codesPage{URL: o.root + "/", JobsURL: o.root + "/jobs"}
+	p := &codesPage{URL: o.root + "/", JobsURL: o.root + "/jobs", Root: o.root}
 	active, err := o.Jobs.Page(ctx, o.user, jobs.Query{
 		Owner: o.user.Owner(), Limit: maxAttention, WithoutRows: true, Sweeps: true,
 		Phases: []string{string(uws.Queued), string(uws.Executing), string(uws.Suspended)},

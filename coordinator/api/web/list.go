@@ -53,6 +53,8 @@ type listPage struct {
 	Empty                emptyList
 	Older, Newest        string // addresses; "" if there is no such page
 	ConfirmURL, CodesURL string
+
+	Root string // for links to the manual
 }
 
 // tab is a link to the jobs of some phases.
@@ -167,6 +169,7 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 		return nil, err
 	}
 	p := &listPage{
+		Root:    l.root,
 		Filters: l.filters, AllOwners: l.allOwners(), CanBeShared: !l.user.Anonymous,
 		ConfirmURL: l.path("jobs", "confirm"),
 		CodesURL:   l.root + "/",

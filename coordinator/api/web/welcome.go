@@ -11,7 +11,7 @@ import (
 
 // sendPublicCodes answers with the first page for somebody who must log in to run a code.
 func (o *overview) sendPublicCodes(c *fiber.Ctx, search string) error {
-	p := &codesPage{URL: o.root + "/", Welcome: o.welcome(c), IsVisitor: true}
+	p := &codesPage{URL: o.root + "/", Welcome: o.welcome(c), IsVisitor: true, Root: o.root}
 	if err := o.addCodes(p, search, o.publicCode); err != nil {
 		return err
 	}

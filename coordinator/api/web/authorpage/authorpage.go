@@ -67,6 +67,8 @@ func (h *Handlers) send(c *fiber.Ctx, name, title string, content any) error {
 type startPage struct {
 	Action string
 	Codes  []version
+
+	Root string // for links to the manual
 }
 
 // getStart lists the codes of the author. With new=<name>, it opens the editor with an example.
@@ -87,7 +89,7 @@ func (h *Handlers) getStart(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	p := startPage{Action: page.Path(c, "publish")}
+	p := startPage{Action: page.Path(c, "publish"), Root: page.Root(c)}
 	for _, d := range own {
 		p.Codes = append(p.Codes, newVersion(c, d.Record))
 	}

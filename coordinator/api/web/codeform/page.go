@@ -40,6 +40,8 @@ type formPage struct {
 	Sites        *page.SiteAnswers // to the job as the form has it
 	Programs     []program
 	Sweep        sweepFields
+
+	Root string // for links to the manual
 }
 
 // sweepFields are the fields that only a sweep needs.
@@ -88,7 +90,7 @@ type field struct {
 // page returns the page for some answers. results are what each input can use from earlier jobs.
 func (f *codeForm) page(a *answers, problems []definition.Problem, results map[string]*resultList) *formPage {
 	p := &formPage{
-		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/",
+		Title: f.code.Title, Description: f.code.Description, CodesURL: f.root + "/", Root: f.root,
 		Action: f.path("codes", f.ref), Preview: f.path("codes", f.ref, "preview"),
 		Button: "Run " + f.code.Name, Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),

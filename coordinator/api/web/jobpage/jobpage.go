@@ -48,6 +48,8 @@ type jobPage struct {
 	Log                                                               []template.HTML
 	Share                                                             *sharePanel // nil for readers
 	Link                                                              *linkPanel  // of a visitor who has opened a link
+
+	Root string // for links to the manual
 }
 
 // jobData is what all parts of the page are made from.
@@ -130,6 +132,7 @@ func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
 	}
 
 	content := newJobPage(parts)
+	content.Root = v.root
 	if content.Share = v.sharePanel(c, d); content.Share != nil {
 		change(content.Share)
 	} else {

@@ -96,6 +96,8 @@ func (v *sweepView) keptOptions(names ...string) (kept []field) {
 type sweepPage struct {
 	Parts map[string]template.HTML // complete elements, by their id
 	*selection
+
+	Root string // for links to the manual
 }
 
 func (h *Handlers) getSweep(c *fiber.Ctx) error {
@@ -109,7 +111,7 @@ func (h *Handlers) getSweep(c *fiber.Ctx) error {
 			return httperror.BadRequest(fmt.Sprintf("unknown parameter %.64q; known: %s", name, strings.Join(known, ", ")))
 		}
 	}
-	content := sweepPage{Parts: map[string]template.HTML{}, selection: v.selectRows()}
+	content := sweepPage{Parts: map[string]template.HTML{}, selection: v.selectRows(), Root: v.root}
 	if content.Problem != "" {
 		c.Status(http.StatusBadRequest)
 	}

@@ -5,7 +5,7 @@
     job = c["periodogram"](series="sunspots.csv", max_period=50)
     job["periodogram"].table()
 
-The manual is docs/users/python.md in Consort's repository. Only the names of this module are public.
+The manual is at /help/users/python on each server. Only the names of this module are public.
 """
 
 from ._client import Client, connect
