@@ -9,7 +9,10 @@ if ! getent passwd "$name" >/dev/null; then
 	getent group "$name" >/dev/null || groupadd --system "$name"
 	useradd --system --gid "$name" --home-dir "/var/lib/$name" --no-create-home --shell $shell "$name"
 fi
-[ -e "/var/lib/$name" ] || install -d -m 700 -o "$name" -g "$(id -g "$name")" "/var/lib/$name"
+
+create() { [ -e "$1" ] || install -d -m 700 -o "$name" -g "$(id -g "$name")" "$1"; }
+create "/var/lib/$name"
+[ "$name" = consort ] || create "/var/lib/$name/site" # the sandbox hides this folder; it could not hide the home folder
 
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload

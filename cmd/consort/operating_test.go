@@ -38,6 +38,7 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.step("a", "start")
 	o.step("you", "backup")
 
+	o.run("d", installPackage)
 	o.step("d", "prepare")
 	o.join("d")
 	o.setCommonName("a", "b", "d")
@@ -65,13 +66,20 @@ func TestOperatingPageWorks(t *testing.T) {
 	}
 }
 
+// installPackage does what the package does, which takes too long to build; TestPackages installs the real one.
+const installPackage = `install consort consort-agent /usr/local/bin
+sed s,/usr/bin/,/usr/local/bin/, ../packaging/consort.service >/etc/systemd/system/consort.service
+mkdir -p /etc/consort
+sed s/@NAME@/consort/ ../packaging/postinstall.sh | sh`
+
 func (o *operator) setUpCluster() {
 	o.setCommonName("a", "b", "c")
 	o.values["HASH"] = o.step("you", "token")
 	for _, host := range []string{"a", "b", "c"} {
+		o.run(host, installPackage)
 		o.step(host, "prepare")
 	}
-	if out := o.run("a", "systemd-analyze verify consort.service 2>&1"); strings.Contains(out, "consort") {
+	if out := o.run("a", "systemd-analyze verify --man=no consort.service 2>&1"); strings.Contains(out, "consort") {
 		o.t.Errorf("systemd about the unit: %s", out)
 	}
 	o.step("a", "start")
@@ -97,7 +105,7 @@ func (o *operator) addProxyAndUpgrade() {
 	o.step("proxy", "proxy")
 	for _, host := range []string{"a", "b", "c"} {
 		o.step(host, "trust")
-		o.step(host, "install")
+		o.run(host, installPackage)
 		o.step(host, "restart")
 	}
 	o.setCommonName("proxy")
@@ -159,7 +167,7 @@ func newOperator(t *testing.T) *operator {
 	names := []string{"a", "b", "c", "d", "proxy", "you"}
 	hosts, dir := testenv.NewHosts(t, len(names)), t.TempDir()
 	testenv.Build{}.Programs(t).CopyTo(t, dir)
-	prepare := `cp testdata/systemctl $0 &&
+	prepare := `cp -r testdata/systemctl ../../packaging $0 &&
 		openssl req ` + newKey + ` -keyout $0/ca.key -out $0/ca.pem -subj /CN=authority`
 	if out, err := exec.Command("sh", "-c", prepare, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

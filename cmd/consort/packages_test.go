@@ -73,7 +73,7 @@ func TestPackages(t *testing.T) {
 	root.run("cd /run/dist && systemctl stop consort-agent && systemctl stop consort", "")
 	root.run("dpkg -i --no-triggers consort_*.deb && grep sha256 /etc/consort/coordinator.toml", `"[0-9a-f]{64}"`)
 	root.run("dpkg --purge --no-triggers consort consort-agent && test ! -e /usr/lib/consort", "")
-	root.run("ls /var/lib/consort /var/lib/consort-agent", `(?s)FORMAT.*agent\.key`)
+	root.run("ls /var/lib/consort /var/lib/consort-agent/site", `(?s)FORMAT.*agent\.key`)
 }
 
 const localServer = "http://127.0.0.1:8080"

@@ -27,7 +27,7 @@ async function makeJobs() {
     "filters": "/jobs?param=fail=true", "publish": "/publish", "version": "/publish/probe",
     "sweep": `/sweeps/${sweep.id}`, "retry": `/sweeps/${sweep.id}/retry`,
     "form of a sweep": `/codes/periodogram?from=${sweep.id}&min_period.vary=on&min_period.list=2,3&form.name=next`,
-    "not found": "/nothing", "help": "/help/users/sweeps",
+    "not found": "/nothing", "help": "/help/users/sweeps", "programs": "/programs",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
 }
