@@ -36,7 +36,7 @@ func wantOutput(t *testing.T, dir, script, want string) {
 
 // ordered are versions from old to new, and their names in packages.
 var ordered = [][2]string{
-	{"0123456789ab", "0.0.20270115080000+g0123456789ab"},
+	{"0123456789ab", "0.0.20231114221320+g0123456789ab"},
 	{"v0.1.0", "0.1.0"},
 	{"v1.2.0-rc1", "1.2.0~rc1"},
 	{"v1.2.0-rc1-2-gffffffffffff", "1.2.0~rc1+2.gffffffffffff"},
@@ -48,11 +48,11 @@ var ordered = [][2]string{
 
 func TestVersionsOfPackages(t *testing.T) {
 	for _, c := range ordered {
-		if v, err := parseVersion(c[0] + " 1800000000\n"); err != nil || v.pkg != c[1] || v.program != c[0] {
+		if v, err := parseVersion(c[0] + " 1700000000\n"); err != nil || v.pkg != c[1] || v.program != c[0] {
 			t.Errorf("%s: got %+v, %v; want %s", c[0], v, err, c[1])
 		}
 	}
-	for line, want := range map[string]string{"dev 0": "git archive", "v1.2 1800000000": "must look like v1.2.0"} {
+	for line, want := range map[string]string{"dev 0": "git archive", "v1.2 1700000000": "must look like v1.2.0"} {
 		if _, err := parseVersion(line); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", line, err, want)
 		}
@@ -70,7 +70,7 @@ func TestDpkgSortsVersions(t *testing.T) {
 func TestArchiveKnowsItsVersion(t *testing.T) {
 	testenv.Need(t, "git", "tar")
 	dir := t.TempDir()
-	const git = `export GIT_CONFIG_GLOBAL=/dev/null GIT_COMMITTER_DATE='1800000000 +0000'
+	const git = `export GIT_CONFIG_GLOBAL=/dev/null GIT_COMMITTER_DATE='1700000000 +0000'
 		commit() { git -c user.name=test -c user.email=test@example.org commit -q --allow-empty -m change; }
 		`
 	shell(t, dir, git+`git init -q; mkdir scripts; cp "$SOURCE/.gitattributes" .; cp "$SOURCE/scripts/version" scripts
@@ -81,7 +81,7 @@ func TestArchiveKnowsItsVersion(t *testing.T) {
 		out := shell(t, dir, git+c[0]+`; scripts/version
 			rm -rf copy; git archive --prefix copy/ HEAD | tar -x; commit; copy/scripts/version`)
 		clone, archive, _ := strings.Cut(strings.TrimSpace(out), "\n")
-		if clone != archive || !regexp.MustCompile("^"+c[1]+" 1800000000$").MatchString(clone) {
+		if clone != archive || !regexp.MustCompile("^"+c[1]+" 1700000000$").MatchString(clone) {
 			t.Errorf("after %s: the clone has %q and the archive %q; want %s and the time in both", c[0], clone, archive, c[1])
 		}
 	}
