@@ -234,9 +234,11 @@ func violations(g importGraph) []string {
 	return all
 }
 
-func loadImportGraph(t *testing.T) importGraph {
+// loadImportGraph returns the packages that match a pattern on a system, and all that they import.
+func loadImportGraph(t *testing.T, system, pattern string) importGraph {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports,TestImports,XTestImports", module+"/...")
+	cmd := exec.Command("go", "list", "-deps", "-json=ImportPath,Imports,TestImports,XTestImports", pattern)
+	cmd.Env = append(cmd.Environ(), "GOOS="+system)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -258,8 +260,17 @@ func loadImportGraph(t *testing.T) importGraph {
 }
 
 func TestImportsGoDown(t *testing.T) {
-	for _, v := range violations(loadImportGraph(t)) {
+	for _, v := range violations(loadImportGraph(t, "linux", module+"/...")) {
 		t.Error(v)
+	}
+}
+
+func TestOnlyTheClientIsLinkedOutsideLinux(t *testing.T) {
+	check := forbid(under(""), either(under("agent"), under("coordinator")))
+	for _, system := range []string{"darwin", "windows"} {
+		for _, broken := range check(loadImportGraph(t, system, module+"/cmd/consort")) {
+			t.Errorf("%s: %s\n\trule: agent and coordinator need Linux, so only files for Linux may import them", system, broken)
+		}
 	}
 }
 

@@ -5,8 +5,6 @@ package main
 import (
 	"os"
 
-	"github.com/spf13/cobra"
-
 	"consort/cmd/consort/cli"
 	"consort/shared/interrupt"
 	"consort/shared/telemetry"
@@ -18,11 +16,11 @@ func run(args []string) int {
 	ctx := interrupt.Context()
 	app := cli.New(telemetry.Version().String())
 	root := app.Root()
-	for _, cmd := range []*cobra.Command{newDevCommand(), newCoordinatorCommand(), newStateCommand()} {
+	for _, cmd := range serverCommands() {
 		cmd.GroupID = cli.GroupServe
 		root.AddCommand(cmd)
 	}
 	cluster, _, _ := root.Find([]string{"cluster"})
-	cluster.AddCommand(newRestoreCommand(), newRecoverCommand())
+	cluster.AddCommand(clusterCommands()...)
 	return app.Run(ctx, root, args)
 }

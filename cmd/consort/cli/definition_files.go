@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -40,7 +41,7 @@ with. Then change it for your code. No existing file is overwritten.`,
 			if err := a.writeFolder(args[0], files); err != nil {
 				return err
 			}
-			a.notify("Try it with: consort definition try %s -f curve=@%s", args[0], filepath.Join(args[0], "lc.csv"))
+			a.notify("%s", afterInit(runtime.GOOS, args[0]))
 			return nil
 		})
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -158,7 +159,7 @@ func connectionAdvice(u *userapi.Unreachable) string {
 	case strings.HasPrefix(u.Error(), "cannot trust"):
 		return "Check the server's name. For a private certificate authority, set SSL_CERT_FILE to its PEM file."
 	case errors.Is(u, syscall.ECONNREFUSED) && u.Server == DefaultServer:
-		return `Log in to a server with "consort login URL", or start one on this machine with "consort dev".`
+		return noServerAdvice(runtime.GOOS)
 	}
 	return "Check that the server is running and that --server or CONSORT_SERVER is correct, then try again."
 }

@@ -1,13 +1,7 @@
 package cli
 
 import (
-	"errors"
-	"os"
-
-	"consort/agent/attempt"
 	"consort/shared/definition"
-	"consort/shared/filelist"
-	"consort/shared/returned"
 	"consort/shared/userapi"
 )
 
@@ -29,38 +23,4 @@ func (a *App) printDescribedValues(d *definition.Definition) error {
 		}
 	}
 	return a.printSection("Values", []string{"NAME", "OUTPUT", "UNIT", "UCD", "DESCRIPTION"}, rows)
-}
-
-// triedValues reads the values of a trial as a coordinator reads those of a job, and adds the notes to the trial.
-func triedValues(d *definition.Definition, t *attempt.Tried) []userapi.Value {
-	var set returned.Set
-	seen := map[string]bool{}
-	for _, o := range t.Outputs {
-		if !d.Output(o.Name).Values || seen[o.Name] {
-			continue
-		}
-		seen[o.Name] = true
-		if err := readTriedValues(&set, d, o); err != nil {
-			set.Unreadable(o.Name, err)
-		}
-	}
-
-	var values []userapi.Value
-	for _, v := range set.Values {
-		values = append(values, userapi.NewValue(d, v))
-	}
-	t.Notes = append(t.Notes, set.Notes...)
-	return values
-}
-
-func readTriedValues(set *returned.Set, d *definition.Definition, o attempt.TriedOutput) error {
-	if filelist.IsFolder(o.Path) {
-		return errors.New("it is a folder")
-	}
-	file, err := os.Open(o.Path)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	return set.Read(d, o.Name, file)
 }
