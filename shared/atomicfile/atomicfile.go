@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Write writes data to path and replaces a file there. When it returns without error, the new content is on the disk.
@@ -43,6 +44,9 @@ func Create(path string, data []byte, mode os.FileMode) error {
 
 // SyncDir makes new and renamed files in a directory durable.
 func SyncDir(dir string) error {
+	if runtime.GOOS == "windows" { // it refuses to flush a directory that is open for reading
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return fmt.Errorf("open directory to sync it: %w", err)

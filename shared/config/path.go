@@ -34,12 +34,12 @@ func ExpandHome(path string) string {
 }
 
 func expandHome(path string) (string, error) {
-	first, _, _ := strings.Cut(path, "/")
+	first, _, _ := strings.Cut(filepath.ToSlash(path), "/")
 	name, hasTilde := strings.CutPrefix(first, "~")
 	if !hasTilde {
 		return path, nil
 	}
-	if home := os.Getenv("HOME"); name == "" && home != "" {
+	if home, err := os.UserHomeDir(); name == "" && err == nil {
 		return home + path[1:], nil
 	}
 	account, err := user.Current()

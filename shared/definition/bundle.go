@@ -218,7 +218,8 @@ func (l *lint) newBundle(d *Definition, files map[string]File) (*Bundle, error) 
 		return nil, err
 	}
 
-	b := &Bundle{Definition: d, Warnings: slices.Concat(l.warnings, leftOutWarnings(d, l.leftOut), d.formatWarnings())}
+	b := &Bundle{Definition: d, Warnings: slices.Concat(
+		l.warnings, leftOutWarnings(d, l.leftOut), desktopFileWarnings(d), d.formatWarnings())}
 	for _, name := range sortedKeys(files) {
 		f := files[name]
 		f.Path = name

@@ -140,6 +140,17 @@ func TestWindowsLineEnds(t *testing.T) {
 	}
 }
 
+func TestDesktopFilesAreNamed(t *testing.T) {
+	b, err := Load(folderWith(2, "'data'", "", map[string]string{"data/a": "", "data/Thumbs.db": ""}), "x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(b.Warnings, "\n"); !strings.Contains(got, `"data/Thumbs.db" is from Finder or Explorer`) ||
+		b.File("data/Thumbs.db") == nil {
+		t.Errorf("got the files %q and the warnings %q, want Thumbs.db in both", b.Definition.Files, got)
+	}
+}
+
 func TestFormatWarnings(t *testing.T) {
 	for tables, want := range map[string]string{
 		"[[input]]\nname = 'one'":                      "",

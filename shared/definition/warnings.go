@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"consort/shared/filelist"
 )
 
 // Warnings lists requirements of a definition that only some sites can meet. Its jobs wait for one of these sites.
@@ -62,6 +64,17 @@ func leftOutWarnings(d *Definition, files []leftOutFile) []string {
 		return nil
 	}
 	return []string{"files: left out: " + listLeftOut(files)}
+}
+
+// desktopFileWarnings names files such as Thumbs.db. To leave them out would change the digests of published codes.
+func desktopFileWarnings(d *Definition) (warnings []string) {
+	for _, name := range d.Files {
+		if filelist.IsDesktopFile(path.Base(name)) {
+			warnings = append(warnings, fmt.Sprintf("files: %q is from Finder or Explorer, and would be published "+
+				"with the code; delete it", name))
+		}
+	}
+	return warnings
 }
 
 // NeedsContainer reports whether the code runs in a container image.

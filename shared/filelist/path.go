@@ -47,6 +47,12 @@ func CheckPath(p string) error {
 	return nil
 }
 
+// IsDesktopFile reports whether a file with this name is one that Finder or Explorer write by themselves.
+func IsDesktopFile(name string) bool {
+	return name == ".DS_Store" || strings.HasPrefix(name, "._") ||
+		strings.EqualFold(name, "Thumbs.db") || strings.EqualFold(name, "desktop.ini")
+}
+
 // StoredName returns the name under which a file or folder is stored. Bytes that are not UTF-8, and those of control
 // characters, become %XX. If taken reports that this name is in use, it gets a number.
 func StoredName(name string, taken func(string) bool) string {

@@ -14,9 +14,9 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"consort/shared/errno"
 	"consort/shared/failover"
 	"consort/shared/retry"
 )
@@ -34,11 +34,11 @@ type Unreachable struct {
 // Error implements error.
 func (u *Unreachable) Error() string {
 	switch {
-	case errors.Is(u.Err, syscall.ECONNREFUSED):
+	case errno.IsRefused(u.Err):
 		return fmt.Sprintf("cannot reach %s: connection refused; is the server running?", u.Server)
 	case untrusted(u.Err):
 		return fmt.Sprintf("cannot trust %s: %v", u.Server, u.Err)
-	case errors.Is(u.Err, io.EOF) || errors.Is(u.Err, io.ErrUnexpectedEOF) || errors.Is(u.Err, syscall.ECONNRESET):
+	case errors.Is(u.Err, io.EOF) || errors.Is(u.Err, io.ErrUnexpectedEOF) || errno.IsReset(u.Err):
 		return fmt.Sprintf("the connection to %s broke", u.Server)
 	}
 	return fmt.Sprintf("cannot reach %s: %v", u.Server, u.Err)
@@ -133,7 +133,7 @@ func (r *retries) wait(server string, err error) bool {
 		return false
 	}
 	retryFor := r.retryFor
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if errno.IsRefused(err) {
 		retryFor = min(retryFor, refusedRetryFor)
 	}
 	var atLeast time.Duration

@@ -40,6 +40,7 @@ type App struct {
 	Getenv   func(string) string
 	Version  string // of the program; its first word goes into the User-Agent
 
+	system                   system
 	server, token, tokenFile string
 	output                   outputFormat
 	quiet                    bool
@@ -48,7 +49,7 @@ type App struct {
 
 // New returns an App with the streams and the environment of this process.
 func New(version string) *App {
-	return &App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Version: version}
+	return &App{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Version: version, system: thisSystem()}
 }
 
 // Groups of commands in the help.
@@ -252,7 +253,7 @@ func (a *App) accessToken(server string) (string, error) {
 		file = a.Getenv(envTokenFile)
 	}
 	if file != "" {
-		text, err := readSecretFile(file)
+		text, err := a.readSecretFile(file)
 		return strings.TrimSpace(usertext.Secret(text)), err
 	}
 

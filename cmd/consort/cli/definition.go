@@ -274,7 +274,7 @@ newer format would change.`,
 		argumentCount(1, -1), func(_ *cobra.Command, args []string) error {
 			var all []lintResult
 			bad := 0
-			for _, p := range args {
+			for _, p := range a.system.expand(args) {
 				l := lint(p)
 				if len(l.Errors) > 0 {
 					bad++

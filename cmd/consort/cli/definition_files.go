@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -41,7 +40,7 @@ with. Then change it for your code. No existing file is overwritten.`,
 			if err := a.writeFolder(args[0], files); err != nil {
 				return err
 			}
-			a.notify("%s", afterInit(runtime.GOOS, args[0]))
+			a.notify("%s", afterInit(a.system, args[0]))
 			return nil
 		})
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")
@@ -61,7 +60,12 @@ func (a *App) writeFolder(dir string, files map[string][]byte) error {
 
 	names := slices.AppendSeq([]string{}, maps.Keys(files)) // no files are [] in JSON
 	slices.Sort(names)
+	local := newLocalNames(root, a.system, func(string) {})
 	for _, name := range names {
+		if local.file("", name) != name { // the code would not find its file under another name
+			return fmt.Errorf("%q is not possible as a name in %s, or means the same file as another name, "+
+				"so nothing was written; fetch this code on Linux", name, dir)
+		}
 		if _, err := root.Lstat(name); err == nil {
 			return fmt.Errorf("%s exists, so nothing was written; choose another folder", filepath.Join(dir, name))
 		}
@@ -112,7 +116,7 @@ func (a *App) readOwnFolder(path string) (*definition.Bundle, error) {
 
 // readBundle reads the definition in a folder. If there is no such folder, it fetches the one with this name.
 func (a *App) readBundle(ctx context.Context, pathOrName string) (*definition.Bundle, error) {
-	if _, err := os.Stat(pathOrName); err == nil || strings.Contains(pathOrName, "/") {
+	if _, err := os.Stat(pathOrName); err == nil || strings.Contains(filepath.ToSlash(pathOrName), "/") {
 		return readFolder(pathOrName)
 	}
 	return a.fetchBundle(ctx, pathOrName)

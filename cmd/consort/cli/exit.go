@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"runtime"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"consort/shared/errno"
 	"consort/shared/userapi"
 )
 
@@ -74,7 +73,7 @@ func (a *App) reportError(err error) int {
 	if text := err.Error(); text != "" {
 		fmt.Fprintf(a.Err, "consort: %s\n", safeText(text))
 	}
-	for _, line := range adviceFor(err) {
+	for _, line := range adviceFor(err, a.system) {
 		fmt.Fprintf(a.Err, "%s\n", safeText(line))
 	}
 	return exitStatus(err)
@@ -114,7 +113,7 @@ func adviseOperator(err error) error {
 }
 
 // adviceFor returns lines that say what the user can do about an error.
-func adviceFor(err error) []string {
+func adviceFor(err error, s system) []string {
 	var (
 		lines       []string
 		given       *advice
@@ -125,7 +124,7 @@ func adviceFor(err error) []string {
 		lines = append(lines, given.text)
 	}
 	if errors.As(err, &unreachable) {
-		lines = append(lines, connectionAdvice(unreachable))
+		lines = append(lines, connectionAdvice(unreachable, s))
 	}
 	if errors.As(err, &problem) {
 		switch {
@@ -145,8 +144,10 @@ func adviceFor(err error) []string {
 		lines = append(lines, "The download was deleted. Try again. If it fails again, inform the operator: "+
 			"the file on the server may be damaged.")
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if errno.IsDiskFull(err) {
 		lines = append(lines, "Free some disk space and run the same command again: it continues where it stopped.")
+	} else if errno.IsInUse(err) {
+		lines = append(lines, "Close the programs that have the file open, and check the permissions of the file and its folder.")
 	} else if errors.Is(err, fs.ErrPermission) {
 		lines = append(lines, "Check the permissions of the file and its folder.")
 	}
@@ -154,12 +155,12 @@ func adviceFor(err error) []string {
 }
 
 // connectionAdvice says what to do when the server cannot be reached.
-func connectionAdvice(u *userapi.Unreachable) string {
+func connectionAdvice(u *userapi.Unreachable, s system) string {
 	switch {
 	case strings.HasPrefix(u.Error(), "cannot trust"):
-		return "Check the server's name. For a private certificate authority, set SSL_CERT_FILE to its PEM file."
-	case errors.Is(u, syscall.ECONNREFUSED) && u.Server == DefaultServer:
-		return noServerAdvice(runtime.GOOS)
+		return "Check the server's name. For a private certificate authority, " + s.howToTrust() + "."
+	case errno.IsRefused(u) && u.Server == DefaultServer:
+		return noServerAdvice(s)
 	}
 	return "Check that the server is running and that --server or CONSORT_SERVER is correct, then try again."
 }

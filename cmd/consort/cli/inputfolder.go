@@ -19,6 +19,8 @@ type inputFolder struct {
 	root    string // absolute, without links
 	entries []filelist.Entry
 	paths   map[string]string // on this machine, by the path of the entry
+	system  system
+	skipped []string // paths of the files that a file manager has written
 	notify  func(format string, args ...any)
 }
 
@@ -43,12 +45,16 @@ func (a *App) readInputFolder(dir string) (f *inputFolder, name string, err erro
 	if name, err = filepath.Abs(dir); err != nil {
 		return nil, "", err
 	}
-	f = &inputFolder{paths: map[string]string{}, notify: a.notify}
+	f = &inputFolder{paths: map[string]string{}, system: a.system, notify: a.notify}
 	if f.root, err = filepath.EvalSymlinks(name); err != nil {
 		return nil, "", err
 	}
 	name = f.storedName(name)
-	return f, name, f.add(f.root, name, nil)
+	err = f.add(f.root, name, nil)
+	if len(f.skipped) > 0 {
+		a.notify("Files of Finder and Explorer are not sent: %s", somePaths(f.skipped))
+	}
+	return f, name, err
 }
 
 // add adds a file, or a folder with its content. above has the folders in which it is.
@@ -59,7 +65,7 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 		return err
 	case len(f.entries) > 2*filelist.MaxFiles:
 		return filelist.ErrTooMany
-	case info.Mode().IsRegular():
+	case info.Mode().Type()&^fs.ModeIrregular == 0: // on Windows, the files of OneDrive can be irregular
 		file, err := os.Open(local) // now, because an error during the upload looks like one of the connection
 		if err != nil {
 			return err
@@ -73,6 +79,13 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 	}
 
 	content, err := os.ReadDir(local)
+	content = slices.DeleteFunc(content, func(e fs.DirEntry) bool {
+		isSkipped := !e.IsDir() && f.system.skips(e.Name())
+		if isSkipped {
+			f.skipped = append(f.skipped, stored+"/"+e.Name())
+		}
+		return isSkipped
+	})
 	if err == nil && len(content) == 0 {
 		f.entries = append(f.entries, filelist.Entry{Path: stored + "/"})
 	}
@@ -86,6 +99,11 @@ func (f *inputFolder) add(local, stored string, above []fs.FileInfo) error {
 // stat follows a link, and warns if that leaves the folder.
 func (f *inputFolder) stat(local string) (fs.FileInfo, error) {
 	info, err := os.Lstat(local)
+	if err == nil && info.Mode().Type() == fs.ModeIrregular {
+		if info, err = os.Stat(local); err == nil && info.IsDir() {
+			f.notify("Warning: %q is a junction. The folder that it leads to is sent in its place.", local)
+		}
+	}
 	if err != nil || info.Mode()&fs.ModeSymlink == 0 {
 		return info, err
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"time"
@@ -154,12 +153,11 @@ func (a *App) waitForLogin(ctx context.Context, server, token string) (string, e
 
 // openBrowser opens an address in the browser of this machine, if there is one for this user.
 func (a *App) openBrowser(address string) {
-	u, err := url.Parse(address)
-	hasScreen := a.Getenv("DISPLAY") != "" || a.Getenv("WAYLAND_DISPLAY") != ""
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !hasScreen || a.Getenv("SSH_CONNECTION") != "" {
+	words := a.system.browserCommand(a.Getenv, address)
+	if words == nil {
 		return
 	}
-	cmd := exec.Command("xdg-open", u.String())
+	cmd := exec.Command(words[0], words[1:]...)
 	if cmd.Start() == nil {
 		go func() { _ = cmd.Wait() }()
 	}

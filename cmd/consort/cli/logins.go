@@ -32,7 +32,7 @@ type login struct {
 func (a *App) loginsFile() string {
 	config := a.Getenv("XDG_CONFIG_HOME")
 	if !filepath.IsAbs(config) { // the specification says to ignore relative paths
-		home := a.Getenv("HOME")
+		home := a.Getenv(a.system.homeVariable())
 		if home == "" {
 			return ""
 		}
@@ -57,7 +57,7 @@ func (a *App) readLogins() (*logins, error) {
 	if path == "" {
 		return l, nil
 	}
-	text, err := readSecretFile(path)
+	text, err := a.readSecretFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return l, nil
 	}
@@ -87,7 +87,7 @@ func (a *App) changeLogins(change func(*logins)) error {
 
 	path := a.loginsFile()
 	if path == "" {
-		return errors.New("cannot store the login: HOME is not set")
+		return fmt.Errorf("cannot store the login: %s is not set", a.system.homeVariable())
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("store the login: %w", err)
@@ -98,15 +98,16 @@ func (a *App) changeLogins(change func(*logins)) error {
 	return nil
 }
 
-// readSecretFile reads a small file that only its owner may be able to read.
-func readSecretFile(path string) ([]byte, error) {
+// readSecretFile reads a small file that only its owner may be able to read. Windows has no modes that would
+// show that.
+func (a *App) readSecretFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the access token: %w", err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if a.system != onWindows && info.Mode().Perm()&0o077 != 0 {
 		return nil, fmt.Errorf("other users can read the access token in %s: run chmod 600 %s, "+
-			"and ask for a new token if the machine is shared", path, path)
+			"and ask for a new token if the machine is shared", path, a.system.quote(path))
 	}
 	if info.Size() > 64<<10 {
 		return nil, fmt.Errorf("%s is larger than 64 KiB: this cannot be an access token", path)

@@ -20,19 +20,18 @@ func NeedsLinux(name, short string) *cobra.Command {
 	}
 }
 
-// noServerAdvice is for a user who has named no server. Like other rules that depend on the system, it takes the value
-// of runtime.GOOS, so that it can be tested on Linux.
-func noServerAdvice(system string) string {
-	if system != "linux" {
+// noServerAdvice is for a user who has named no server.
+func noServerAdvice(s system) string {
+	if s != onLinux {
 		return `Log in to a server with "consort login URL".`
 	}
 	return `Log in to a server with "consort login URL", or start one on this machine with "consort dev".`
 }
 
 // afterInit names the next step for a new definition.
-func afterInit(system, dir string) string {
-	if system != "linux" {
-		return "Check it with: consort definition lint " + dir
+func afterInit(s system, dir string) string {
+	if s != onLinux {
+		return "Check it with: consort definition lint " + s.quote(dir)
 	}
-	return fmt.Sprintf("Try it with: consort definition try %s -f curve=@%s", dir, filepath.Join(dir, "lc.csv"))
+	return "Try it with: consort definition try " + s.quote(dir) + " -f curve=@" + s.quote(filepath.Join(dir, "lc.csv"))
 }

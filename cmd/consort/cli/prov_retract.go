@@ -42,7 +42,7 @@ Only the owner of the job that made the result, and operators, can retract it. T
 			if r.Entity, err = a.findNode(cmd.Context(), c, args[0]); err != nil {
 				if info, statErr := os.Stat(args[0]); statErr == nil && info.Mode().IsRegular() {
 					return usageError(cmd, "%s is a file on your disk: name the result as JOB/RESULT; "+
-						"find it with: consort prov lineage %s", args[0], args[0])
+						"find it with: consort prov lineage %s", args[0], a.system.quote(args[0]))
 				}
 				return err
 			}

@@ -216,7 +216,7 @@ type meter struct {
 
 func (a *App) newMeter() *meter {
 	now := time.Now()
-	return &meter{app: a, rewrites: isTerminal(a.Err), last: now, began: now}
+	return &meter{app: a, rewrites: canRewrite(a.Err), last: now, began: now}
 }
 
 func (m *meter) add(n int64) {

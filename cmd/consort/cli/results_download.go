@@ -50,7 +50,7 @@ func (a *App) fetchResults(
 	defer root.Close()
 
 	f := &resultDownload{app: a, client: c, job: job.ID, dir: dir, root: root, replace: replace, meter: a.newMeter()}
-	f.names = newLocalNames(root, func(message string) {
+	f.names = newLocalNames(root, a.system, func(message string) {
 		f.meter.clear()
 		a.notify("%s", safeLine(message))
 	})
@@ -131,7 +131,7 @@ func (f *resultDownload) plan(ctx context.Context, r userapi.Result) (*plannedRe
 				folder.add(local, nil)
 				continue
 			}
-			folders[local] = newLocalFolder(f.root, local)
+			folders[local] = newLocalFolder(f.root, f.app.system, local)
 			p.folders = append(p.folders, folders[local])
 		}
 		for _, m := range page.Members {

@@ -28,6 +28,7 @@ const (
 // zeros, so a file from an older store would change the data.
 type localFolder struct {
 	root    *os.Root
+	system  system
 	path    string
 	entries map[string]*userapi.Download // by their path in the folder; nil for a folder
 	content hash.Hash                    // of its path and entries
@@ -44,8 +45,10 @@ type treeDifference struct {
 	files                   []string // those that both have; after compare, those with equal content
 }
 
-func newLocalFolder(root *os.Root, path string) *localFolder {
-	l := &localFolder{root: root, path: path, entries: map[string]*userapi.Download{".": nil}, content: sha256.New()}
+func newLocalFolder(root *os.Root, s system, path string) *localFolder {
+	l := &localFolder{
+		root: root, system: s, path: path, entries: map[string]*userapi.Download{".": nil}, content: sha256.New(),
+	}
 	l.add(path, nil)
 	return l
 }
@@ -134,6 +137,7 @@ func (l *localFolder) compareNames(dir string) (*treeDifference, error) {
 		case entry.IsDir():
 			diff.extra = append(diff.extra, name+"/")
 			return fs.SkipDir
+		case !known && l.system.skips(entry.Name()): // the user has only looked at the folder
 		default:
 			diff.extra = append(diff.extra, name)
 		}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/cases"
 )
 
 // maxLocalName is the length of a name that file systems allow, in bytes.
@@ -18,17 +20,18 @@ const maxLocalName = 255
 // localNames chooses the paths of downloaded files. A name changes only if the disk cannot have it, or if it is taken.
 // Equal calls in the same order give equal paths, so an interrupted download finds its files again.
 type localNames struct {
+	system      system
 	report      func(message string) // is called for each changed name
 	ignoresCase func() bool
-	taken       map[string]bool      // paths
-	takenLower  map[string]bool      // paths in lower case
+	taken       map[string]bool      // paths, as system.normalName returns them
+	takenFolded map[string]bool      // the keys of taken without case
 	folders     map[[2]string]string // local paths, by the local path of the parent and the name at the server
 }
 
-func newLocalNames(dir *os.Root, report func(string)) *localNames {
+func newLocalNames(dir *os.Root, s system, report func(string)) *localNames {
 	return &localNames{
-		report: report, ignoresCase: sync.OnceValue(func() bool { return ignoresCase(dir) }),
-		taken: map[string]bool{}, takenLower: map[string]bool{}, folders: map[[2]string]string{},
+		system: s, report: report, ignoresCase: sync.OnceValue(func() bool { return ignoresCase(dir) }),
+		taken: map[string]bool{}, takenFolded: map[string]bool{}, folders: map[[2]string]string{},
 	}
 }
 
@@ -52,17 +55,27 @@ func (n *localNames) folder(parent, relative string) string {
 
 // add returns the local path of a new file or folder directly in parent.
 func (n *localNames) add(parent, name string) string {
-	allowed, why := allowedName(name), "that name is not possible here"
+	allowed, why := n.system.possibleName(allowedName(name)), "that name is not possible here"
 	local := path.Join(parent, withSuffix(allowed, ""))
-	for number := 2; n.taken[local] || n.takenLower[strings.ToLower(local)] && n.ignoresCase(); number++ {
+	for number := 2; !n.take(local); number++ {
 		local, why = path.Join(parent, withSuffix(allowed, "-"+strconv.Itoa(number))), "that name is taken"
 	}
-	n.taken[local], n.takenLower[strings.ToLower(local)] = true, true
 
 	if path.Base(local) != name {
 		n.report(fmt.Sprintf("%.300q is saved as %q: %s", name, local, why))
 	}
 	return local
+}
+
+// take reserves a path. It returns false if the disk would take it for a path that is reserved already.
+func (n *localNames) take(local string) bool {
+	normal := n.system.normalName(local)
+	folded := cases.Fold().String(normal)
+	if n.taken[normal] || n.takenFolded[folded] && n.ignoresCase() {
+		return false
+	}
+	n.taken[normal], n.takenFolded[folded] = true, true
+	return true
 }
 
 // allowedName replaces what would lead to another folder, and control characters, which would break the list of paths.

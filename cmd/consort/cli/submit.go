@@ -431,12 +431,12 @@ func (a *App) openInput(name string) (*os.File, int64, error) {
 		source = f
 	}
 
-	spool, err := os.CreateTemp("", "consort-input-")
+	spool, err := createSpool()
 	if err != nil {
 		return nil, 0, err
 	}
 	size, err := io.Copy(spool, source)
-	if err = errors.Join(err, os.Remove(spool.Name())); err != nil {
+	if err != nil {
 		spool.Close()
 		return nil, 0, fmt.Errorf("read %s: %w", name, err)
 	}

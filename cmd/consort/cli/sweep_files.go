@@ -141,7 +141,8 @@ func (s *sweepFiles) eachInput(
 	for _, part := range parts {
 		pattern, isFile := strings.CutPrefix(part, "@")
 		if isNoValue(part) {
-			return nil, usageError(cmd, "--each %s=%s: to send files, write --each %[1]s=@'%[2]s'", input, part)
+			return nil, usageError(cmd, "--each %s=%s: to send files, write --each %[1]s=@%[3]s", input, part,
+				s.app.system.alwaysQuote(part))
 		}
 		if !isFile {
 			if part, err = completeReference(cmd, c, knownCode(d), input+"="+part, part); err != nil {
@@ -150,7 +151,7 @@ func (s *sweepFiles) eachInput(
 			values = append(values, part)
 			continue
 		}
-		paths, err := matchingFiles(config.ExpandHome(pattern))
+		paths, err := matchingFiles(s.app.system, config.ExpandHome(pattern))
 		if err != nil {
 			return nil, fmt.Errorf("--each %s: %w", input, err)
 		}
@@ -166,7 +167,7 @@ func (s *sweepFiles) eachInput(
 }
 
 // matchingFiles expands a pattern as a shell does: without hidden files. Numbers in names are sorted by their value.
-func matchingFiles(pattern string) ([]string, error) {
+func matchingFiles(s system, pattern string) ([]string, error) {
 	if _, err := os.Stat(pattern); err == nil {
 		return []string{pattern}, nil
 	}
@@ -174,9 +175,14 @@ func matchingFiles(pattern string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pattern, err)
 	}
-	isHidden := func(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
+	isHidden := func(path string) bool {
+		return strings.HasPrefix(filepath.Base(path), ".") || s.skips(filepath.Base(path))
+	}
 	if !isHidden(pattern) {
 		paths = slices.DeleteFunc(paths, isHidden)
+	}
+	if len(paths) == 0 && s == onWindows && strings.HasPrefix(pattern, "'") {
+		return nil, fmt.Errorf(`no file matches %s; in cmd.exe, write "double quotes"`, pattern)
 	}
 	if len(paths) == 0 {
 		return nil, fmt.Errorf("no file matches %s; a pattern can have *, ? and [0-9], and several are @A,@B", pattern)

@@ -146,7 +146,7 @@ func (a *App) getSweepResults(
 	}
 	defer root.Close()
 
-	folders := newLocalNames(root, func(message string) { a.notify("%s", safeLine(message)) })
+	folders := newLocalNames(root, a.system, func(message string) { a.notify("%s", safeLine(message)) })
 	files, lacking := []fetchedFile{}, []string{}
 	for _, row := range rows {
 		dir, job := filepath.Join(f.dir, folders.add("", row.Name)), &userapi.Job{ID: row.Job, Results: row.Results}

@@ -52,7 +52,7 @@ func (a *App) waitForSweep(
 ) (*userapi.Sweep, error) {
 	ctx, cancel := withOptionalTimeout(ctx, limit)
 	defer cancel()
-	line := &sweepProgress{app: a, rewrites: isTerminal(a.Err)}
+	line := &sweepProgress{app: a, rewrites: canRewrite(a.Err)}
 	s, err := c.WaitSweep(ctx, name, line.show)
 	line.end()
 	switch {

@@ -19,6 +19,9 @@ func isTerminal(w io.Writer) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
+// canRewrite reports whether w is a terminal on which a line can be erased and written again.
+func canRewrite(w io.Writer) bool { return isTerminal(w) && enableEscapes(w.(*os.File)) }
+
 // terminalWidth returns the width of the terminal w in characters; 80 if it is unknown.
 func (a *App) terminalWidth(w io.Writer) int {
 	if n, err := strconv.Atoi(a.Getenv("COLUMNS")); err == nil && n > 0 {

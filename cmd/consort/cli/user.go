@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"consort/shared/shellword"
 	"consort/shared/userapi"
 )
 
@@ -239,7 +238,7 @@ func (a *App) reportJobsOf(ctx context.Context, c *userapi.Client, user string, 
 	case disabled:
 		a.notify("Jobs of %s that wait or run: %d. Those in the queue wait until the user is enabled again; those that "+
 			"a site has continue.", user, account.UsedJobs)
-		a.notify("To abort them all: consort job abort --owner %s", shellword.Quote(user))
+		a.notify("To abort them all: consort job abort --owner %s", a.system.quote(user))
 	case account.UsedJobs > 0:
 		a.notify("Jobs of %s that wait or run: %d. Those in the queue can start.", user, account.UsedJobs)
 	}

@@ -189,7 +189,7 @@ type progress struct {
 }
 
 func (a *App) newProgress(id string) *progress {
-	p := &progress{w: a.Err, id: id, rewrites: isTerminal(a.Err), now: time.Now, done: make(chan struct{})}
+	p := &progress{w: a.Err, id: id, rewrites: canRewrite(a.Err), now: time.Now, done: make(chan struct{})}
 	p.width = func() int { return a.terminalWidth(a.Err) }
 	if p.rewrites {
 		p.ticking.Go(p.tick)

@@ -45,6 +45,7 @@ func ptr[T any](v T) *T { return &v }
 
 // world is a test server with a few jobs. Tests set its fields to change its answers.
 type world struct {
+	system system // of the user
 	*httptest.Server
 	t *testing.T
 
@@ -355,7 +356,7 @@ func (w *world) runWith(ctx context.Context, stdin string, args ...string) comma
 	var out, messages bytes.Buffer
 	env := map[string]string{envServer: w.URL, "LANG": "C.UTF-8"}
 	app := &App{In: strings.NewReader(stdin), Out: &out, Err: &messages, Getenv: func(k string) string { return env[k] },
-		Version: "1.0.0 go"}
+		Version: "1.0.0 go", system: w.system}
 	status := app.Run(ctx, app.Root(), args)
 	hide := strings.NewReplacer(w.URL, "http://server")
 	return commandResult{hide.Replace(out.String()), hide.Replace(messages.String()), status}

@@ -1,0 +1,23 @@
+//go:build !windows
+
+package cli
+
+import (
+	"errors"
+	"os"
+)
+
+// enableEscapes reports that a terminal obeys ANSI escape sequences.
+func enableEscapes(*os.File) bool { return true }
+
+// createSpool creates a temporary file that is deleted when it is closed, also if the program is killed.
+func createSpool() (*os.File, error) {
+	spool, err := os.CreateTemp("", "consort-input-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(spool.Name()); err != nil {
+		return nil, errors.Join(err, spool.Close())
+	}
+	return spool, nil
+}

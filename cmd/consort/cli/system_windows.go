@@ -1,0 +1,23 @@
+package cli
+
+import (
+	"crypto/rand"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/windows"
+)
+
+// enableEscapes makes a console obey ANSI escape sequences. Consoles before Windows 10 cannot.
+func enableEscapes(console *os.File) bool {
+	handle := windows.Handle(console.Fd())
+	var mode uint32
+	return windows.GetConsoleMode(handle, &mode) == nil &&
+		windows.SetConsoleMode(handle, mode|windows.ENABLE_VIRTUAL_TERMINAL_PROCESSING) == nil
+}
+
+// createSpool creates a temporary file that is deleted when it is closed, also if the program is killed.
+func createSpool() (*os.File, error) {
+	name := filepath.Join(os.TempDir(), "consort-input-"+rand.Text())
+	return os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL|windows.O_FILE_FLAG_DELETE_ON_CLOSE, 0o600)
+}
