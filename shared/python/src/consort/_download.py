@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import os
+import unicodedata
 from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
 import requests
 
+from . import _system
 from ._errors import ConsortError, Damaged, printable
 from ._files import Content
 from ._http import Connection, Json, Temporary
@@ -22,7 +24,19 @@ def below(folder: Path, path: str) -> Path:
     parts = PurePosixPath(path).parts
     if not parts or any(part == ".." or Path(part).name != part for part in parts):
         raise ConsortError(f"the server has named a file {path!r}, which would be outside of {folder}")
+    if not all(_system.is_possible(part) for part in parts):
+        raise ConsortError(f"Windows cannot have a file named {path!r}; consort job results get renames such files")
     return folder.joinpath(*parts)
+
+
+def reserve(path: Path, saved: dict[str, Path]) -> Path:
+    """Add a path to the paths that one call saves. Refuse it if the disk takes it for an earlier path."""
+    other = saved.setdefault(unicodedata.normalize("NFD", str(path)).casefold(), path)
+    if str(other) != str(path) and path.exists() and path.samefile(other):
+        raise ConsortError(
+            printable(f"{path} and {other} are one file on this disk; consort job results get renames such files")
+        )
+    return path
 
 
 def save(connection: Connection, target: str, file: Json, path: Path, replace: bool) -> None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from . import _tables
+from . import _system, _tables
 from ._errors import ConsortError, warn
 from ._http import Json
 from ._optional import is_a
@@ -121,6 +121,9 @@ def _content(path: Path) -> Content:
 def _members(folder: Path, prefix: str, above: list[Path]) -> Iterator[tuple[str, Content]]:
     """Return the files in a folder. Links are sent as what they lead to."""
     entries = sorted(folder.iterdir())
+    if skipped := [entry for entry in entries if _system.skips(entry.name) and not entry.is_dir()]:
+        warn([f"files of Finder and Explorer are not sent, such as {skipped[0]}"])
+        entries = sorted(set(entries) - set(skipped))
     if prefix and not entries:
         yield prefix, Content(b"", 0)
     for entry in entries:

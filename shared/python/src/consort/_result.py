@@ -60,7 +60,7 @@ class Result:
         """
         file, place = self._file(), Path(path).expanduser()
         if place.is_dir() or file.get("collection") or os.fspath(path).endswith(("/", os.sep)):
-            return save_into(self.job._connection, self.job.id, file, place, replace)
+            return save_into(self.job._connection, self.job.id, file, place, replace, {})
         _download.save(self.job._connection, _target(self.job.id, file), file, place, replace=True)
         return place
 
@@ -118,11 +118,13 @@ def _target(job: str, file: Json) -> str:
     return str(start[start.rindex("/rest/") :] + middle + end)
 
 
-def save_into(connection: Connection, job: str, file: Json, folder: Path, replace: bool) -> Path:
+def save_into(
+    connection: Connection, job: str, file: Json, folder: Path, replace: bool, saved: dict[str, Path]
+) -> Path:
     """Write a result into a folder. Return the path of the file, or of the folder that has the collection."""
     if not file.get("collection"):
         place = _download.below(folder, (file.get("fileName") or file.get("path") or file["id"]).rpartition("/")[2])
-        _download.save(connection, _target(job, file), file, place, replace)
+        _download.save(connection, _target(job, file), file, _download.reserve(place, saved), replace)
         return place
 
     root = folder
@@ -131,5 +133,6 @@ def save_into(connection: Connection, job: str, file: Json, folder: Path, replac
         for empty in page.get("folders", []):
             _download.below(folder, empty).mkdir(parents=True, exist_ok=True)
         for member in page["members"]:
-            _download.save(connection, _target(job, member), member, _download.below(folder, member["path"]), replace)
+            place = _download.reserve(_download.below(folder, member["path"]), saved)
+            _download.save(connection, _target(job, member), member, place, replace)
     return root

@@ -178,13 +178,14 @@ class SweepResult:
         """
         self.sweep._finish(self._is_partial)
         saved, lacking = {}, []
+        files: dict[str, Path] = {}
         for row in self.sweep.rows(where):
             file = next((file for file in row.get("results", []) if file["id"] == self.name), None)
             if file is None or row.get("expired") or row["phase"] != "COMPLETED":
                 lacking.append(row["name"])
                 continue
             place = _download.below(Path(folder).expanduser(), row["name"])
-            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place, replace)
+            saved[row["name"]] = save_into(self.sweep._connection, row["job"], file, place, replace, files)
         if lacking:
             warn([f"{self.name} is missing or has expired in {len(lacking)} of the rows, such as {lacking[0]}"])
         return saved
