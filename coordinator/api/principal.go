@@ -68,7 +68,7 @@ func mayBeForProxy(c *fiber.Ctx) bool {
 // isFromBrowser reports whether a browser asks for a page or a part of one. Without HTTPS, browsers do not send
 // Sec-Fetch-Site.
 func isFromBrowser(c *fiber.Ctx) bool {
-	return page.WantsHTML(c) || c.Get("Sec-Fetch-Site") != "" || c.Get("HX-Request") != "" ||
+	return page.WantsHTML(c) || c.Get("Sec-Fetch-Site") != "" || page.WantsPart(c) ||
 		isRead(c) && c.Get(fiber.HeaderReferer) != ""
 }
 

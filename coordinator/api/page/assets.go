@@ -16,8 +16,7 @@ import (
 	"consort/coordinator/api/httperror"
 )
 
-// "make generate" builds app.js from the folder script, and embed.min.js from the folder embed. htmx.min.js is htmx
-// 4.0.1, unchanged.
+// "make generate" builds app.js from the folder script, and embed.min.js from the folder embed.
 //
 //go:embed static
 var staticFiles embed.FS

@@ -136,8 +136,14 @@ func setHeaders(c *fiber.Ctx, connect []string) {
 		"; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
 	c.Set(openerPolicy, "same-origin")
 	c.Set(fiber.HeaderCacheControl, "private, no-store") // after a logout, "back" must not show the page
-	c.Vary(fiber.HeaderAcceptEncoding, "HX-Request")
+	c.Vary(fiber.HeaderAcceptEncoding, partHeader)
 }
+
+// partHeader is sent by script/part.ts. Pages of earlier releases send it too, so it keeps its name.
+const partHeader = "HX-Request"
+
+// WantsPart reports whether the script of a page asks for a part of that page.
+func WantsPart(c *fiber.Ctx) bool { return c.Get(partHeader) != "" }
 
 // Address returns the address of the page that was requested, with its query and without a host.
 func Address(c *fiber.Ctx) string { return Root(c) + string(c.Context().URI().RequestURI()) }

@@ -126,7 +126,6 @@ export function replace(old: Element, fresh: Element): void {
 
   old.replaceWith(fresh);
   showLocalTimes(fresh);
-  (window as any).htmx?.process(fresh);
   if (focus >= 0) focusable(fresh)[focus]?.focus();
 }
 

@@ -119,7 +119,7 @@ func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
 	if err != nil {
 		return httperror.HideForbidden(err)
 	}
-	if v.options.Show != "" && c.Get("HX-Request") != "" {
+	if v.options.Show != "" && page.WantsPart(c) {
 		return v.sendResult(c, d)
 	}
 	ctx, stop := request.ClientContext(c)
