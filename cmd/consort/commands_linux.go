@@ -1,11 +1,17 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
 
-func serverCommands() []*cobra.Command {
-	return []*cobra.Command{newDevCommand(), newCoordinatorCommand(), newStateCommand()}
-}
+	"consort/cmd/consort/cli"
+)
 
-func clusterCommands() []*cobra.Command {
-	return []*cobra.Command{newRestoreCommand(), newRecoverCommand()}
+// addServerCommands adds the commands that work in a data folder.
+func addServerCommands(root *cobra.Command) {
+	for _, cmd := range []*cobra.Command{newDevCommand(), newCoordinatorCommand(), newStateCommand()} {
+		cmd.GroupID = cli.GroupServe
+		root.AddCommand(cmd)
+	}
+	cluster, _, _ := root.Find([]string{"cluster"})
+	cluster.AddCommand(newRestoreCommand(), newRecoverCommand())
 }

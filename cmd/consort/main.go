@@ -16,11 +16,7 @@ func run(args []string) int {
 	ctx := interrupt.Context()
 	app := cli.New(telemetry.Version().String())
 	root := app.Root()
-	for _, cmd := range serverCommands() {
-		cmd.GroupID = cli.GroupServe
-		root.AddCommand(cmd)
-	}
-	cluster, _, _ := root.Find([]string{"cluster"})
-	cluster.AddCommand(clusterCommands()...)
+	addServerCommands(root)
+	cli.ExplainMissingCommands(root)
 	return app.Run(ctx, root, args)
 }

@@ -3,12 +3,35 @@ package cli
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 )
 
-// NeedsLinux makes the command that other systems have in place of a command for Linux. It fails with any arguments.
-func NeedsLinux(name, short string) *cobra.Command {
+// ExplainMissingCommands adds each command of a server that root lacks, as a command that says that it needs Linux.
+func ExplainMissingCommands(root *cobra.Command) {
+	cluster, _, err := root.Find([]string{"cluster"})
+	must(err)
+	for _, c := range []struct {
+		parent             *cobra.Command
+		group, name, short string
+	}{
+		{root, GroupServe, "dev", "Try Consort with a server and a site in one process"},
+		{root, GroupServe, "coordinator", "Run the server of a federation"},
+		{root, GroupServe, "state", "Look into the state of a stopped coordinator"},
+		{cluster, "", "restore", "Make a data folder from a backup"},
+		{cluster, "", "recover", "Continue with one node after most were lost"},
+	} {
+		if !slices.ContainsFunc(c.parent.Commands(), func(cmd *cobra.Command) bool { return cmd.Name() == c.name }) {
+			cmd := needsLinux(c.name, c.short)
+			cmd.GroupID = c.group
+			c.parent.AddCommand(cmd)
+		}
+	}
+}
+
+// needsLinux makes the command that other systems have in place of a command for Linux. It fails with any arguments.
+func needsLinux(name, short string) *cobra.Command {
 	return &cobra.Command{
 		Use:                name,
 		Short:              short + " (needs Linux)",

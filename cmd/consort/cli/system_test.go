@@ -28,13 +28,16 @@ func writeEmptyFiles(t *testing.T, names ...string) string {
 }
 
 func TestNeedsLinux(t *testing.T) {
-	for _, args := range [][]string{{"dev"}, {"dev", "--data", "x", "y"}, {"--server", "x", "dev", "--help"}} {
+	for _, args := range [][]string{
+		{"dev"}, {"--server", "x", "coordinator", "--help"}, {"state", "dump", "x"},
+		{"cluster", "restore", "file", "--data", "x"}, {"cluster", "recover"},
+	} {
 		var messages bytes.Buffer
 		app := &App{Out: io.Discard, Err: &messages}
 		root := app.Root()
-		root.AddCommand(NeedsLinux("dev", "Try"))
+		ExplainMissingCommands(root)
 		status := app.Run(t.Context(), root, args)
-		if got := messages.String(); status != exitFailure || !strings.Contains(got, `"consort dev" needs Linux`) ||
+		if got := messages.String(); status != exitFailure || !strings.Contains(got, " needs Linux") ||
 			strings.Count(got, "\n") != 1 {
 			t.Errorf("%q: got status %d and %q, want 1 and one line that names Linux", args, status, got)
 		}
