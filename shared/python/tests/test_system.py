@@ -27,9 +27,11 @@ def test_two_names_of_one_file(tmp_path):
 
 
 def test_files_of_finder_are_not_sent(monkeypatch, tmp_path):
+    folder = tmp_path / "in"
+    folder.mkdir()
     for name in ("a", ".DS_Store"):
-        (tmp_path / name).write_text("x")
-    assert sorted(_files._of_path("in", tmp_path).members) == [".DS_Store", "a"]
+        (folder / name).write_text("x")
+    assert sorted(_files._of_path("in", folder).members) == [".DS_Store", "a"]
     monkeypatch.setattr(_system, "skips", functools.partial(_system.skips, system="darwin"))
     with pytest.warns(consort.ConsortWarning, match="DS_Store"):
-        assert list(_files._of_path("in", tmp_path).members) == ["a"]
+        assert list(_files._of_path("in", folder).members) == ["a"]
