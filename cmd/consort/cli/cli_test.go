@@ -182,7 +182,7 @@ func TestForbiddenSaysWhoMay(t *testing.T) {
 	}{{"site add meudon", false}, {"site revoke meudon", false}, {"job abort " + fold, true}} {
 		o := w.run(strings.Fields(c.args)...)
 		if o.status != exitAuth || !strings.Contains(o.err, "operator") ||
-			strings.Contains(o.err, "owner of the job") != c.owner {
+			strings.Contains(o.err, "Only the owner") != c.owner {
 			t.Errorf("%s: %+v", c.args, o)
 		}
 	}
