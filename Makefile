@@ -54,13 +54,13 @@ uninstall:
 
 release: $(TOOLS)/nfpm ## dist/: archives, packages and images for all platforms; settings of Go would change their bytes
 	rm -rf dist
-	GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
+	PATH="$(CURDIR)/$(TOOLS):$$PATH" GOFLAGS=-mod=readonly GOEXPERIMENT= go run ./scripts/release
 
 test: $(TESTRUN) $(TOOLS)/gotestsum ## the quick tests, which need only Go and a shell
 	@$(TESTRUN) -skipped .cache/test.json $(TESTSUM) --hide-summary skipped --jsonfile .cache/test.json -- \
 		-short $(TESTFLAGS) $(PKG) $(ARGS)
 
-test-all: $(TESTRUN) $(TOOLS)/gotestsum ## all tests, most with the race detector; those that are skipped say what they need
+test-all: $(TESTRUN) $(TOOLS)/gotestsum $(TOOLS)/nfpm ## all tests, most with the race detector; those that are skipped say what they need
 	@[ -n "$(RACE)" ] || { echo "The race detector needs a C compiler."; [ -z "$$CONSORT_REQUIRE_ALL" ]; }
 	@rm -f .cache/test-all.json # root may own it
 	@$(if $(RACE),$(RACEENV)) $(TESTRUN) $(TESTSUM) --jsonfile .cache/test-all.json --raw-command -- \

@@ -425,7 +425,8 @@ func findFiles(t *testing.T, dir string, wanted func(path string) bool) []string
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || d.Name() == "node_modules"):
+		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || d.Name() == "node_modules"),
+			d.IsDir() && path == filepath.Join(repository, "venv"): // of the README
 			return fs.SkipDir
 		case !d.IsDir() && wanted(path):
 			all = append(all, path)

@@ -35,9 +35,12 @@ cd /run/dist`
 // TestPackages builds the .deb files for this machine and installs them, as the manual says. Only systemd is replaced,
 // by testdata/systemctl. The test is not parallel, so that TestInstall finds the same programs in Go's cache.
 func TestPackages(t *testing.T) {
-	testenv.Need(t, "apt", "dpkg", "git", "make", "ip", "unshare", "runuser", "setpriv", "systemd-analyze", "bwrap")
+	testenv.Need(t, "apt", "dpkg", nfpm, "ip", "unshare", "runuser", "setpriv", "systemd-analyze", "bwrap")
 	testenv.NeedRoot(t, "to install packages into a scratch root")
 	needReadmeClients(t)
+	if version, _ := exec.Command(testenv.RepositoryPath("scripts/version")).Output(); string(version) == "dev 0\n" {
+		testenv.Skip(t, "needs a clone of the repository, or an archive of it")
+	}
 	dir := t.TempDir()
 	buildPackages(t, filepath.Join(dir, "dist"))
 
@@ -78,11 +81,13 @@ func TestPackages(t *testing.T) {
 
 const localServer = "http://127.0.0.1:8080"
 
+// nfpm is built by "make test-all".
+var nfpm = testenv.RepositoryPath(".cache/bin/nfpm")
+
 func buildPackages(t *testing.T, out string) {
-	const script = `make -s .cache/bin/nfpm
-		PATH=$PWD/.cache/bin:$PATH go run ./scripts/release -only-deb -clients "$1" -out "$2"`
-	cmd := exec.Command("sh", "-ec", script, "sh", "linux-"+runtime.GOARCH, out)
-	cmd.Dir, cmd.Env = repository, append(os.Environ(), "CGO_ENABLED=0", "MAKEFLAGS=")
+	cmd := exec.Command("go", "run", "./scripts/release", "-only-deb", "-clients", "linux-"+runtime.GOARCH, "-out", out)
+	cmd.Dir = repository
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "PATH="+filepath.Dir(nfpm)+":"+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the packages: %v\n%s", err, out)
 	}

@@ -22,7 +22,7 @@ var ErrNone = errors.New("this coordinator does not offer the program")
 
 // Names of the programs.
 const (
-	Name       = "consort-agent"
+	AgentName  = "consort-agent"
 	ClientName = "consort"
 )
 
@@ -55,12 +55,12 @@ type Finder struct {
 	known map[string]examined // by path
 }
 
-// NewFinder returns a Finder for programs with the version of the coordinator. path is that of consort-agent, which need
-// not exist; the other files are found from there. If it is empty, it is next to the executable of this process.
+// NewFinder returns a Finder for programs with the version of the coordinator. path names consort-agent, which need not
+// exist; the other files are found from there. If path is empty, the agent is next to the executable of this process.
 func NewFinder(path, version string) *Finder {
 	if path == "" {
 		own, _ := os.Executable() // Linux always knows it
-		path = filepath.Join(filepath.Dir(own), Name)
+		path = filepath.Join(filepath.Dir(own), AgentName)
 	}
 	return &Finder{agent: path, version: version, known: map[string]examined{}}
 }
@@ -109,7 +109,7 @@ func (f *Finder) Open(ctx context.Context, name, platform string) (*os.File, Pro
 // sources returns the files of a program: those of the package, or else the file next to the executable.
 func (f *Finder) sources(name string) ([]source, error) {
 	neighbour := f.agent
-	if name != Name {
+	if name != AgentName {
 		neighbour = filepath.Join(filepath.Dir(f.agent), name)
 	}
 
@@ -126,7 +126,7 @@ func (f *Finder) sources(name string) ([]source, error) {
 func (f *Finder) open(ctx context.Context, name string, s source) (*os.File, Program, error) {
 	file, err := os.Open(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, Program{}, none(name, "put the one of version %s next to the program consort", f.version)
+		return nil, Program{}, none(name, "install its version %s in the folder of the coordinator's program", f.version)
 	}
 	if err != nil {
 		return nil, Program{}, none(name, "it cannot be read: %v", errors.Unwrap(err))

@@ -17,7 +17,7 @@ import (
 func TestOffersOwnVersion(t *testing.T) {
 	path := testenv.Build{}.Programs(t).CopyTo(t, t.TempDir()).Agent
 	f := NewFinder(path, testenv.Version)
-	file, program, err := f.Open(t.Context(), Name, "linux-"+runtime.GOARCH)
+	file, program, err := f.Open(t.Context(), AgentName, "linux-"+runtime.GOARCH)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func TestOffersOwnVersion(t *testing.T) {
 		t.Errorf("got %+v, want %+v", program, want)
 	}
 
-	if _, err := NewFinder(path, "1.2.4").Find(t.Context(), Name); !errors.Is(err, ErrNone) ||
+	if _, err := NewFinder(path, "1.2.4").Find(t.Context(), AgentName); !errors.Is(err, ErrNone) ||
 		!strings.Contains(err.Error(), `has version "test" instead of "1.2.4"`) {
 		t.Errorf("another version: %v", err)
 	}
@@ -39,7 +39,7 @@ func TestOffersOwnVersion(t *testing.T) {
 	if got, err := f.Find(t.Context(), ClientName); err != nil || len(got) != 1 || got[0].Platform != program.Platform {
 		t.Errorf("the client next to the agent: got %+v, %v; want one for %s", got, err, program.Platform)
 	}
-	if _, _, err := f.Open(t.Context(), Name, "linux-mips"); !errors.Is(err, ErrNone) ||
+	if _, _, err := f.Open(t.Context(), AgentName, "linux-mips"); !errors.Is(err, ErrNone) ||
 		!strings.Contains(err.Error(), "only for "+program.Platform) {
 		t.Errorf("another platform: got %v, want an error that names %s", err, program.Platform)
 	}
@@ -49,7 +49,7 @@ func TestOffersOwnVersion(t *testing.T) {
 	if err := errors.Join(os.Remove(path), os.WriteFile(path, script, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Find(t.Context(), Name); !errors.Is(err, ErrNone) ||
+	if _, err := f.Find(t.Context(), AgentName); !errors.Is(err, ErrNone) ||
 		!strings.Contains(err.Error(), "not a program for Linux") {
 		t.Errorf("after a change of the file: %v", err)
 	}
@@ -60,7 +60,7 @@ func TestNothingToOffer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	broken := filepath.Join(t.TempDir(), Name)
+	broken := filepath.Join(t.TempDir(), AgentName)
 	program, err := os.ReadFile(other)
 	if err != nil {
 		t.Fatal(err)
@@ -69,10 +69,10 @@ func TestNothingToOffer(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, want := range map[string]string{
-		"":     "put the one of version 1 next to the program consort", // next to the test's executable
+		"":     "install its version 1 in the folder of the coordinator", // next to the test's executable
 		broken: "does not run on this machine",
 	} {
-		_, err := NewFinder(path, "1").Find(t.Context(), Name)
+		_, err := NewFinder(path, "1").Find(t.Context(), AgentName)
 		if !errors.Is(err, ErrNone) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}

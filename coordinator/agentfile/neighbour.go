@@ -17,17 +17,17 @@ const versionTimeout = 10 * time.Second
 func (f *Finder) checkNeighbour(ctx context.Context, name string, file *os.File) (string, error) {
 	platform, err := platformOf(file)
 	if err != nil {
-		return "", none(name, "the file next to the program consort is not a program for Linux")
+		return "", none(name, "the file in the coordinator's folder is not a program for Linux")
 	}
 
 	version, err := versionOf(ctx, name, file.Name())
 	switch {
 	case err != nil:
-		return "", none(name, "the one next to the program consort does not run on this machine")
+		return "", none(name, "the file in the coordinator's folder does not run on this machine")
 	case version != f.version && name == ClientName:
 		return "", f.needsRestart(name, version)
 	case version != f.version:
-		return "", none(name, "the one next to the program consort has version %.40q instead of %q; "+
+		return "", none(name, "the file in the coordinator's folder has version %.40q instead of %q; "+
 			"install both from the same release", version, f.version)
 	}
 	return platform, nil

@@ -68,7 +68,7 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 		plain("lib/systemd/system/"+name+".service", unit),
 		plain("share/doc/"+name+"/copyright", r.licences),
 	}, r.help[name]...)
-	if name == agentfile.Name {
+	if name == agentfile.AgentName {
 		return files, nil
 	}
 
@@ -100,7 +100,7 @@ func (r *release) linuxArchiveFiles(platform string) ([]file, error) {
 		return nil, err
 	}
 	all := []file{plain("share/doc/consort/coordinator.toml", settings)}
-	for _, name := range []string{agentfile.ClientName, agentfile.Name} {
+	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
 		files, err := r.linuxFiles(name, platform)
 		if err != nil {
 			return nil, err

@@ -20,7 +20,7 @@ var completionPaths = [][2]string{
 // but it would have to be linked into the programs, and it reads their tables as Markdown, which joins the rows.
 func (r *release) collectHelp() error {
 	r.help = map[string][]file{}
-	for _, name := range []string{agentfile.ClientName, agentfile.Name} {
+	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
 		p, err := r.program(name, thisPlatform)
 		if err != nil {
 			return err

@@ -42,7 +42,7 @@ func main() {
 	onlyDeb := flag.Bool("only-deb", false, "write only the .deb files for this machine")
 	flag.Parse()
 
-	programs := slices.Concat(programsFor(agentfile.ClientName, *clients), programsFor(agentfile.Name, *agents))
+	programs := slices.Concat(programsFor(agentfile.ClientName, *clients), programsFor(agentfile.AgentName, *agents))
 	if err := run(*out, programs, *onlyDeb); err != nil {
 		log.Fatal("release: ", err)
 	}

@@ -19,19 +19,19 @@ type object = map[string]any
 
 var summaries = map[string]string{
 	agentfile.ClientName: "Run astronomy codes on the clusters of several observatories",
-	agentfile.Name:       "Run the jobs of a Consort federation at this site",
+	agentfile.AgentName:  "Run the jobs of a Consort federation at this site",
 }
 
 var descriptions = map[string]string{
 	agentfile.ClientName: "The command line for users, and the coordinator: a server for IVOA UWS jobs\nwith provenance.",
-	agentfile.Name:       "The agent asks the coordinators for jobs, runs them in the batch system of the\nsite, and sends the results back.",
+	agentfile.AgentName:  "The agent asks the coordinators for jobs, runs them in the batch system of the\nsite, and sends the results back.",
 }
 
 const settingsPath = "etc/consort/coordinator.toml"
 
 // writePackages lets nfpm write the packages of both programs for a platform, in formats such as "deb".
 func (r *release) writePackages(platform string, formats ...string) error {
-	for _, name := range []string{agentfile.ClientName, agentfile.Name} {
+	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
 		for _, format := range formats {
 			log.Printf("%s.%s for %s", name, format, platform)
 			if err := r.writePackage(name, platform, format); err != nil {
@@ -92,7 +92,7 @@ func (r *release) packageFiles(name, platform, format string) ([]file, error) {
 			files[i].path = strings.Replace(files[i].path, "zsh/site-functions", "zsh/vendor-completions", 1)
 		}
 	}
-	if name == agentfile.Name {
+	if name == agentfile.AgentName {
 		return files, nil
 	}
 	settings, err := os.ReadFile("packaging/coordinator.toml")

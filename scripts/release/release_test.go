@@ -69,6 +69,9 @@ func TestDpkgSortsVersions(t *testing.T) {
 // TestArchiveKnowsItsVersion unpacks archives inside their clone, whose newer commit must not count.
 func TestArchiveKnowsItsVersion(t *testing.T) {
 	testenv.Need(t, "git", "tar")
+	if _, err := os.Stat(testenv.RepositoryPath(".git")); err != nil {
+		testenv.Skip(t, "needs a clone of the repository")
+	}
 	dir := t.TempDir()
 	const git = `export GIT_CONFIG_GLOBAL=/dev/null GIT_COMMITTER_DATE='1700000000 +0000'
 		commit() { git -c user.name=test -c user.email=test@example.org commit -q --allow-empty -m change; }

@@ -28,7 +28,7 @@ type offer struct{ name, path string }
 
 var (
 	client = offer{agentfile.ClientName, userapi.ClientPath}
-	agent  = offer{agentfile.Name, userapi.AgentPath}
+	agent  = offer{agentfile.AgentName, userapi.AgentPath}
 )
 
 const (

@@ -42,7 +42,7 @@ func start(t *testing.T) (*coordtest.Node, string) {
 		write(t, filepath.Join(prefix, agentfile.ProgramsFolder, path), path)
 	}
 	return coordtest.New(t, func(c *coordinator.Config) {
-		c.AgentProgram, c.Version = filepath.Join(prefix, "bin", agentfile.Name), "v1.0.0"
+		c.AgentProgram, c.Version = filepath.Join(prefix, "bin", agentfile.AgentName), "v1.0.0"
 	}), prefix
 }
 
@@ -65,7 +65,7 @@ func TestPackageIsOfferedWithoutLogin(t *testing.T) {
 	for _, path := range packaged {
 		platform, name, _ := strings.Cut(path, "/")
 		url := "/client/" + platform
-		if name == agentfile.Name {
+		if name == agentfile.AgentName {
 			url = "/agent/" + platform
 		}
 		want(t, n, "/programs", http.StatusOK, `href="`+url+`"`, sum(path))

@@ -18,7 +18,7 @@ import (
 // reason, and the lines expect a program that was copied.
 func (h *Handlers) addCommand(c *fiber.Ctx, invitation *userapi.Invitation) error {
 	base := request.Base(c)
-	programs, err := h.Program.Find(request.Context(c), agentfile.Name)
+	programs, err := h.Program.Find(request.Context(c), agentfile.AgentName)
 	switch {
 	case errors.Is(err, agentfile.ErrNone):
 		invitation.Problem = err.Error()
@@ -37,19 +37,19 @@ func (h *Handlers) addCommand(c *fiber.Ctx, invitation *userapi.Invitation) erro
 // of echo, which is a part of the shell, so other users of the machine do not see it in the list of processes.
 func installCommand(server, token string, programs []agentfile.Program) string {
 	lines := []string{"mkdir -p -m 700 ~/consort && cd ~/consort"}
-	fetch := "curl -fsS -o " + agentfile.Name + " " + server + userapi.AgentPath
+	fetch := "curl -fsS -o " + agentfile.AgentName + " " + server + userapi.AgentPath
 	switch {
 	case len(programs) == 1:
 		lines = append(lines, fetch+programs[0].Platform,
-			fmt.Sprintf("echo '%s  %s' | sha256sum -c", programs[0].SHA256, agentfile.Name))
+			fmt.Sprintf("echo '%s  %s' | sha256sum -c", programs[0].SHA256, agentfile.AgentName))
 	case len(programs) > 1:
-		lines = append(lines, agentfile.Choice(agentfile.Name, programs), fetch+"$platform",
-			fmt.Sprintf(`echo "$sum  %s" | sha256sum -c`, agentfile.Name))
+		lines = append(lines, agentfile.Choice(agentfile.AgentName, programs), fetch+"$platform",
+			fmt.Sprintf(`echo "$sum  %s" | sha256sum -c`, agentfile.AgentName))
 	}
 	lines = append(lines,
-		"chmod 700 "+agentfile.Name,
-		fmt.Sprintf("echo %s | ./%s enroll --server %s --token-file -", token, agentfile.Name, server),
-		fmt.Sprintf("./%s run", agentfile.Name),
+		"chmod 700 "+agentfile.AgentName,
+		fmt.Sprintf("echo %s | ./%s enroll --server %s --token-file -", token, agentfile.AgentName, server),
+		fmt.Sprintf("./%s run", agentfile.AgentName),
 	)
 	return strings.Join(lines, " &&\n")
 }
