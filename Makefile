@@ -72,7 +72,7 @@ s3-server: ## versitygw, which the tests of the object store need
 soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random histories, kills at every step, power cuts, faulty sites; over an hour
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -run TestModel ./coordinator/state -rapid.checks=300
 	CGO_ENABLED=0 $(TESTRUN) $(TESTSUM) -- -timeout 2h -count 3 -run 'Kill|PowerCut|TestDay' ./cmd/consort/worldtest ./agent/batch ./coordinator
-	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race $$(go list ./... | grep -E "$$WITHOUT_RACE")
+	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race -cpu 1 $$(go list ./... | grep -E "$$WITHOUT_RACE")
 	$(RACEENV) $(TESTRUN) $(TESTSUM) -- -timeout 2h -race ./cmd/consort/worldtest -skip 'TestFaults|TestUntidyCodes|TestSlurms' -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
