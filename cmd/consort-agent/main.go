@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"runtime/debug"
 
@@ -31,6 +32,10 @@ func main() {
 	err := rootCommand().ExecuteContext(interrupt.Context())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "consort-agent:", err)
+	}
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Path == "agent.toml" {
+		fmt.Fprintln(os.Stderr, "Run the command in the agent's folder and as its account, or name the file with --config.")
+		fmt.Fprintln(os.Stderr, "The package's agent has the account consort-agent and the folder /var/lib/consort-agent/site.")
 	}
 	os.Exit(exitStatus(err))
 }

@@ -20,6 +20,11 @@ main() {
 		exit 1
 	fi
 
+	if [ "$name" != consort ] && [ "$folder" = /var/lib/consort-agent/site ]; then
+		echo "This site runs the agent of the package consort-agent. To upgrade it, install the new package." >&2
+		exit 1
+	fi
+
 	new=$(mktemp "$folder/.$name.XXXXXX")
 	trap 'rm -f "$new"' EXIT
 	trap 'exit 130' INT TERM HUP
