@@ -4,6 +4,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -48,6 +49,9 @@ type Principal struct {
 	// SessionEnded means that an anonymous browser has sent a session which is not valid any more. It can only read.
 	// Otherwise a form that is still open after the end of a login would create an anonymous job, which everybody can read.
 	SessionEnded bool
+	// AtFormerAddress means that the request came to an address of the system from which jobs were imported. There,
+	// everybody can read the jobs that everybody could read in that system.
+	AtFormerAddress bool
 }
 
 // Command returns the command with which p changes something.
@@ -130,6 +134,7 @@ func (g *Guard) CanLogin() bool { return g.accounts.HasUsers() }
 //
 //	Bearer <token>
 //	Basic with the name of the user, and the password or a token
+//	Basic with the former name of an imported user, and a token
 //	Basic with any name, and the token of an application: the user NAME@application, who may not exist yet
 //	Basic without user and password (uws-validator), or with anonymous:anonymous (clients of OPUS): anonymous
 //	empty: anonymous
@@ -157,7 +162,7 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 		return g.anonymous(), nil
 	case token.Application() != "":
 		return g.applicationUser(token, user, now)
-	case token != nil && (user == "" || user == token.User):
+	case token != nil && (user == "" || user == token.User || user == g.accounts.User(token.User).GetFormer().GetName()):
 		return g.principalOf(token, now)
 	}
 	return g.CheckPassword(ctx, user, password, client, now)
@@ -170,6 +175,16 @@ func (g *Guard) AuthenticateDoubtful(
 ) (Principal, error) {
 	other := Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.doubtful}
 	return other.Authenticate(ctx, authorization, client, now)
+}
+
+// FormerName returns the name by which another system knows an owner: the one from which the user was imported, or the
+// user's application.
+func (g *Guard) FormerName(owner string) string {
+	user := g.accounts.User(owner)
+	if application := user.GetApplication(); application != "" {
+		return strings.TrimSuffix(owner, "@"+application)
+	}
+	return cmp.Or(user.GetFormer().GetName(), owner)
 }
 
 // IsBearer reports whether an Authorization header has a bearer token.

@@ -64,6 +64,7 @@ type Object struct {
 	name    string         // of the owner, definition, site or user
 	code    string         // the definition of a job
 	gone    bool           // a deleted job
+	public  bool           // an imported job that everybody may read at its former addresses
 	sharing *state.Sharing // of a job; may be nil
 }
 
@@ -82,7 +83,10 @@ var Cluster Object
 
 // Job returns a job as an object. A deleted job has no owner any more.
 func Job(j *state.Job) Object {
-	return Object{kind: jobObject, name: j.Owner, code: j.Definition, gone: j.Deleted, sharing: j.Sharing}
+	return Object{
+		kind: jobObject, name: j.Owner, code: j.Definition, gone: j.Deleted, sharing: j.Sharing,
+		public: j.IsAsImported() && j.Former.Public && !j.Deleted,
+	}
 }
 
 // Sweep returns a sweep as an object. The actions for jobs apply to it.
@@ -105,7 +109,7 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}
-	if p.Unrestricted || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
+	if p.Unrestricted || a == ReadJob && o.public && p.AtFormerAddress || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
 		return nil
 	}
 	if p.Anonymous {

@@ -318,6 +318,61 @@ func (Value_Type) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
 }
 
+type ImportOutcome_Kind int32
+
+const (
+	ImportOutcome_REFUSED  ImportOutcome_Kind = 0
+	ImportOutcome_ADDED    ImportOutcome_Kind = 1
+	ImportOutcome_REPLACED ImportOutcome_Kind = 2
+	ImportOutcome_KEPT     ImportOutcome_Kind = 3
+	ImportOutcome_DELETED  ImportOutcome_Kind = 4 // a user has deleted it here
+)
+
+// Enum value maps for ImportOutcome_Kind.
+var (
+	ImportOutcome_Kind_name = map[int32]string{
+		0: "REFUSED",
+		1: "ADDED",
+		2: "REPLACED",
+		3: "KEPT",
+		4: "DELETED",
+	}
+	ImportOutcome_Kind_value = map[string]int32{
+		"REFUSED":  0,
+		"ADDED":    1,
+		"REPLACED": 2,
+		"KEPT":     3,
+		"DELETED":  4,
+	}
+)
+
+func (x ImportOutcome_Kind) Enum() *ImportOutcome_Kind {
+	p := new(ImportOutcome_Kind)
+	*p = x
+	return p
+}
+
+func (x ImportOutcome_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ImportOutcome_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
+}
+
+func (ImportOutcome_Kind) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[5]
+}
+
+func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ImportOutcome_Kind.Descriptor instead.
+func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+}
+
 // Command is the envelope of every entry in the replicated log.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -402,6 +457,9 @@ type Command struct {
 	//	*Command_ResetRows
 	//	*Command_StartRows
 	//	*Command_AddApplicationUser
+	//	*Command_ImportJobs
+	//	*Command_StageImport
+	//	*Command_ImportUser
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1082,6 +1140,33 @@ func (x *Command) GetAddApplicationUser() *AddApplicationUser {
 	return nil
 }
 
+func (x *Command) GetImportJobs() *ImportJobs {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ImportJobs); ok {
+			return x.ImportJobs
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStageImport() *StageImport {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StageImport); ok {
+			return x.StageImport
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetImportUser() *ImportUser {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ImportUser); ok {
+			return x.ImportUser
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1354,6 +1439,18 @@ type Command_AddApplicationUser struct {
 	AddApplicationUser *AddApplicationUser `protobuf:"bytes,200,opt,name=add_application_user,json=addApplicationUser,proto3,oneof"` // from level 7
 }
 
+type Command_ImportJobs struct {
+	ImportJobs *ImportJobs `protobuf:"bytes,210,opt,name=import_jobs,json=importJobs,proto3,oneof"` // these from level 8
+}
+
+type Command_StageImport struct {
+	StageImport *StageImport `protobuf:"bytes,211,opt,name=stage_import,json=stageImport,proto3,oneof"`
+}
+
+type Command_ImportUser struct {
+	ImportUser *ImportUser `protobuf:"bytes,212,opt,name=import_user,json=importUser,proto3,oneof"`
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1488,6 +1585,12 @@ func (*Command_StartRows) isCommand_Body() {}
 
 func (*Command_AddApplicationUser) isCommand_Body() {}
 
+func (*Command_ImportJobs) isCommand_Body() {}
+
+func (*Command_StageImport) isCommand_Body() {}
+
+func (*Command_ImportUser) isCommand_Body() {}
+
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1503,6 +1606,7 @@ type Result struct {
 	RefusedJobs   []string               `protobuf:"bytes,10,rep,name=refused_jobs,json=refusedJobs,proto3" json:"refused_jobs,omitempty"` // GrantLeases: jobs that cannot be leased
 	Index         uint64                 `protobuf:"varint,11,opt,name=index,proto3" json:"index,omitempty"`                               // MarkState: of its entry
 	Sweep         string                 `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                               // its id
+	Imported      []*ImportOutcome       `protobuf:"bytes,210,rep,name=imported,proto3" json:"imported,omitempty"`                         // ImportJobs: one for each job
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1619,6 +1723,13 @@ func (x *Result) GetSweep() string {
 		return x.Sweep
 	}
 	return ""
+}
+
+func (x *Result) GetImported() []*ImportOutcome {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
 }
 
 // LeaderStarted is the first command of a term. When it is applied, the leader accepts commands and reads.
@@ -2763,14 +2874,16 @@ type Input struct {
 	Sha256        string                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`                     // empty for a URL that has not been fetched
 	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`
 	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	FromJob       string                 `protobuf:"bytes,7,opt,name=from_job,json=fromJob,proto3" json:"from_job,omitempty"`          // source JOB
-	FromResult    string                 `protobuf:"bytes,8,opt,name=from_result,json=fromResult,proto3" json:"from_result,omitempty"` // source JOB
-	Url           string                 `protobuf:"bytes,9,opt,name=url,proto3" json:"url,omitempty"`                                 // source URL
-	Upload        string                 `protobuf:"bytes,10,opt,name=upload,proto3" json:"upload,omitempty"`                          // source UPLOAD: id of the upload's provenance entity
-	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`         // an earlier job that had the same file as input, if the user named that
-	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                          // sha256 is that of a list of files, and size their sum; from level 4
-	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                           // the code sees file_name, so another name is another request; from level 4
-	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                   // the sweep from whose rows the files come; from level 6
+	FromJob       string                 `protobuf:"bytes,7,opt,name=from_job,json=fromJob,proto3" json:"from_job,omitempty"`            // source JOB
+	FromResult    string                 `protobuf:"bytes,8,opt,name=from_result,json=fromResult,proto3" json:"from_result,omitempty"`   // source JOB
+	Url           string                 `protobuf:"bytes,9,opt,name=url,proto3" json:"url,omitempty"`                                   // source URL
+	Upload        string                 `protobuf:"bytes,10,opt,name=upload,proto3" json:"upload,omitempty"`                            // source UPLOAD: id of the upload's provenance entity
+	InputOf       string                 `protobuf:"bytes,40,opt,name=input_of,json=inputOf,proto3" json:"input_of,omitempty"`           // an earlier job that had the same file as input, if the user named that
+	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                            // sha256 is that of a list of files, and size their sum; from level 4
+	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                             // the code sees file_name, so another name is another request; from level 4
+	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                     // the sweep from whose rows the files come; from level 6
+	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`       // of an imported file, in the system that it comes from; from level 8
+	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"` // that this system has recorded
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2901,6 +3014,20 @@ func (x *Input) GetGathering() *Gathering {
 		return x.Gathering
 	}
 	return nil
+}
+
+func (x *Input) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
+	}
+	return ""
+}
+
+func (x *Input) GetFormerHash() string {
+	if x != nil {
+		return x.FormerHash
+	}
+	return ""
 }
 
 // Gathering describes an input that takes a result of all rows of a sweep.
@@ -5045,6 +5172,8 @@ type File struct {
 	Sha256        string                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	ContentType   string                 `protobuf:"bytes,5,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // as in Input
+	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5110,6 +5239,20 @@ func (x *File) GetSize() int64 {
 func (x *File) GetContentType() string {
 	if x != nil {
 		return x.ContentType
+	}
+	return ""
+}
+
+func (x *File) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
+	}
+	return ""
+}
+
+func (x *File) GetFormerHash() string {
+	if x != nil {
+		return x.FormerHash
 	}
 	return ""
 }
@@ -5200,8 +5343,10 @@ type Output struct {
 	Sha256        string                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`                     // single results: of the file; collections: of the sorted "<sha256>  <path>" lines
 	Size          int64                  `protobuf:"varint,5,opt,name=size,proto3" json:"size,omitempty"`                        // sum for collections
 	ContentType   string                 `protobuf:"bytes,6,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
-	Files         int64                  `protobuf:"varint,7,opt,name=files,proto3" json:"files,omitempty"`   // without folders
-	Folder        bool                   `protobuf:"varint,8,opt,name=folder,proto3" json:"folder,omitempty"` // the collection is one folder, whose base name is file_name; from level 4
+	Files         int64                  `protobuf:"varint,7,opt,name=files,proto3" json:"files,omitempty"`                        // without folders
+	Folder        bool                   `protobuf:"varint,8,opt,name=folder,proto3" json:"folder,omitempty"`                      // the collection is one folder, whose base name is file_name; from level 4
+	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // single results: as in Input
+	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5290,6 +5435,20 @@ func (x *Output) GetFolder() bool {
 		return x.Folder
 	}
 	return false
+}
+
+func (x *Output) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
+	}
+	return ""
+}
+
+func (x *Output) GetFormerHash() string {
+	if x != nil {
+		return x.FormerHash
+	}
+	return ""
 }
 
 // Commit makes the results visible and the job COMPLETED. It is accepted only for the current attempt of a job that has
@@ -6416,6 +6575,7 @@ type AddToken struct {
 	Operator      bool                   `protobuf:"varint,8,opt,name=operator,proto3" json:"operator,omitempty"`                         // configured: the user gets the role operator
 	CreatedWith   string                 `protobuf:"bytes,9,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"` // id of the token of the request, with which the new one ends; empty: none
 	Codes         []string               `protobuf:"bytes,200,rep,name=codes,proto3" json:"codes,omitempty"`                              // only for an application, whose user is "application:<name>"; from level 7
+	Imported      bool                   `protobuf:"varint,210,opt,name=imported,proto3" json:"imported,omitempty"`                       // another system has made it; a repetition sets the codes; from level 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6518,6 +6678,13 @@ func (x *AddToken) GetCodes() []string {
 		return x.Codes
 	}
 	return nil
+}
+
+func (x *AddToken) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
 }
 
 // AddApplicationUser creates a user for whom an application acts, in the group with the application's name. It changes
@@ -8290,6 +8457,533 @@ func (x *RowOfSweep) GetFrom() []*RowOfSweep_Source {
 	return nil
 }
 
+// ImportJobs adds jobs of another system, in their order. A job that is refused does not stop the others.
+type ImportJobs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"` // names that system
+	Jobs          []*ImportedJob         `protobuf:"bytes,2,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportJobs) Reset() {
+	*x = ImportJobs{}
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportJobs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportJobs) ProtoMessage() {}
+
+func (x *ImportJobs) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
+func (*ImportJobs) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *ImportJobs) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ImportJobs) GetJobs() []*ImportedJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// ImportedJob is a job that has ended in another system, or a draft. If its former id is known, it replaces that job or
+// changes nothing; see FormerJob in the state.
+type ImportedJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Id, owner, definition, label, parameters, inputs, run limits, resources and retry. An input with the former id of a
+	// known file becomes that file, and then needs no SHA-256.
+	Request       *CreateJob    `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	FormerId      string        `protobuf:"bytes,2,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`
+	Phase         string        `protobuf:"bytes,3,opt,name=phase,proto3" json:"phase,omitempty"`      // PENDING, COMPLETED, ERROR, ABORTED or ARCHIVED
+	Unended       bool          `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there
+	Public        bool          `protobuf:"varint,5,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
+	CreatedUs     int64         `protobuf:"varint,6,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	StartedUs     int64         `protobuf:"varint,7,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
+	EndedUs       int64         `protobuf:"varint,8,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	Message       string        `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
+	BatchId       string        `protobuf:"bytes,10,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
+	Logs          []*LogFile    `protobuf:"bytes,11,rep,name=logs,proto3" json:"logs,omitempty"` // stdout, stderr, and the provenance that the other system wrote
+	Outputs       []*Output     `protobuf:"bytes,12,rep,name=outputs,proto3" json:"outputs,omitempty"`
+	StagedParts   int32         `protobuf:"varint,13,opt,name=staged_parts,json=stagedParts,proto3" json:"staged_parts,omitempty"` // of the manifest, sent by StageImport
+	StagedHash    []byte        `protobuf:"bytes,14,opt,name=staged_hash,json=stagedHash,proto3" json:"staged_hash,omitempty"`     // as Manifest.hash
+	LastPart      *ImportedPart `protobuf:"bytes,15,opt,name=last_part,json=lastPart,proto3" json:"last_part,omitempty"`           // follows them; absent if the job has no results
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportedJob) Reset() {
+	*x = ImportedJob{}
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportedJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportedJob) ProtoMessage() {}
+
+func (x *ImportedJob) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
+func (*ImportedJob) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+}
+
+func (x *ImportedJob) GetRequest() *CreateJob {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *ImportedJob) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
+	}
+	return ""
+}
+
+func (x *ImportedJob) GetPhase() string {
+	if x != nil {
+		return x.Phase
+	}
+	return ""
+}
+
+func (x *ImportedJob) GetUnended() bool {
+	if x != nil {
+		return x.Unended
+	}
+	return false
+}
+
+func (x *ImportedJob) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
+}
+
+func (x *ImportedJob) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *ImportedJob) GetStartedUs() int64 {
+	if x != nil {
+		return x.StartedUs
+	}
+	return 0
+}
+
+func (x *ImportedJob) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *ImportedJob) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *ImportedJob) GetBatchId() string {
+	if x != nil {
+		return x.BatchId
+	}
+	return ""
+}
+
+func (x *ImportedJob) GetLogs() []*LogFile {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+func (x *ImportedJob) GetOutputs() []*Output {
+	if x != nil {
+		return x.Outputs
+	}
+	return nil
+}
+
+func (x *ImportedJob) GetStagedParts() int32 {
+	if x != nil {
+		return x.StagedParts
+	}
+	return 0
+}
+
+func (x *ImportedJob) GetStagedHash() []byte {
+	if x != nil {
+		return x.StagedHash
+	}
+	return nil
+}
+
+func (x *ImportedJob) GetLastPart() *ImportedPart {
+	if x != nil {
+		return x.LastPart
+	}
+	return nil
+}
+
+// ImportedPart is a part of the manifest of an imported job.
+type ImportedPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         []*File                `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`             // at most MaxImportedPart
+	Collections   []string               `protobuf:"bytes,2,rep,name=collections,proto3" json:"collections,omitempty"` // those of their outputs that are collections
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportedPart) Reset() {
+	*x = ImportedPart{}
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportedPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportedPart) ProtoMessage() {}
+
+func (x *ImportedPart) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
+func (*ImportedPart) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+}
+
+func (x *ImportedPart) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ImportedPart) GetCollections() []string {
+	if x != nil {
+		return x.Collections
+	}
+	return nil
+}
+
+// StageImport stores a part of the manifest of a job that ImportJobs will add.
+type StageImport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Number        int32                  `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"` // from 0
+	Part          *ImportedPart          `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StageImport) Reset() {
+	*x = StageImport{}
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StageImport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StageImport) ProtoMessage() {}
+
+func (x *StageImport) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
+func (*StageImport) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *StageImport) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *StageImport) GetNumber() int32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *StageImport) GetPart() *ImportedPart {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+// ImportOutcome says what has happened to an ImportedJob.
+type ImportOutcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          ImportOutcome_Kind     `protobuf:"varint,1,opt,name=kind,proto3,enum=consort.command.v1.ImportOutcome_Kind" json:"kind,omitempty"`
+	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Notes         []string               `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"` // why it was refused, or what was left out
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportOutcome) Reset() {
+	*x = ImportOutcome{}
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportOutcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportOutcome) ProtoMessage() {}
+
+func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
+func (*ImportOutcome) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return ImportOutcome_REFUSED
+}
+
+func (x *ImportOutcome) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *ImportOutcome) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// ImportUser creates a user of another system. If it was imported before, it gets only what has changed there since. It
+// is EXISTS if the name belongs to another account.
+type ImportUser struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Former        *FormerUser            `protobuf:"bytes,2,opt,name=former,proto3" json:"former,omitempty"`
+	Email         string                 `protobuf:"bytes,3,opt,name=email,proto3" json:"email,omitempty"` // of a new user
+	Token         *AddToken              `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"` // may be absent; a new one ends those that were imported before
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportUser) Reset() {
+	*x = ImportUser{}
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportUser) ProtoMessage() {}
+
+func (x *ImportUser) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
+func (*ImportUser) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *ImportUser) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ImportUser) GetFormer() *FormerUser {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+func (x *ImportUser) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *ImportUser) GetToken() *AddToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+// FormerUser is an account as it was in another system at the last import.
+type FormerUser struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Account       []byte                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // a SHA-256 that identifies it
+	Disabled      bool                   `protobuf:"varint,3,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Groups        []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerUser) Reset() {
+	*x = FormerUser{}
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerUser) ProtoMessage() {}
+
+func (x *FormerUser) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
+func (*FormerUser) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *FormerUser) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FormerUser) GetAccount() []byte {
+	if x != nil {
+		return x.Account
+	}
+	return nil
+}
+
+func (x *FormerUser) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
+func (x *FormerUser) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 type ResetRows_Row struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -8301,7 +8995,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8313,7 +9007,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8361,7 +9055,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8373,7 +9067,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8414,7 +9108,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a%\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xd9&\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -8514,8 +9208,13 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"reset_rows\x18\xae\x01 \x01(\v2\x1d.consort.command.v1.ResetRowsH\x00R\tresetRows\x12?\n" +
 	"\n" +
 	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12[\n" +
-	"\x14add_application_user\x18\xc8\x01 \x01(\v2&.consort.command.v1.AddApplicationUserH\x00R\x12addApplicationUserB\x06\n" +
-	"\x04bodyJ\x04\b(\x10)\"\x99\x04\n" +
+	"\x14add_application_user\x18\xc8\x01 \x01(\v2&.consort.command.v1.AddApplicationUserH\x00R\x12addApplicationUser\x12B\n" +
+	"\vimport_jobs\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.ImportJobsH\x00R\n" +
+	"importJobs\x12E\n" +
+	"\fstage_import\x18\xd3\x01 \x01(\v2\x1f.consort.command.v1.StageImportH\x00R\vstageImport\x12B\n" +
+	"\vimport_user\x18\xd4\x01 \x01(\v2\x1e.consort.command.v1.ImportUserH\x00R\n" +
+	"importUserB\x06\n" +
+	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x10\n" +
@@ -8531,7 +9230,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\frefused_jobs\x18\n" +
 	" \x03(\tR\vrefusedJobs\x12\x14\n" +
 	"\x05index\x18\v \x01(\x04R\x05index\x12\x15\n" +
-	"\x05sweep\x18\xaa\x01 \x01(\tR\x05sweep\"\xcf\x01\n" +
+	"\x05sweep\x18\xaa\x01 \x01(\tR\x05sweep\x12>\n" +
+	"\bimported\x18\xd2\x01 \x03(\v2!.consort.command.v1.ImportOutcomeR\bimported\"\xcf\x01\n" +
 	"\x04Code\x12\x06\n" +
 	"\x02OK\x10\x00\x12\r\n" +
 	"\tNOT_FOUND\x10\x01\x12\x11\n" +
@@ -8644,7 +9344,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\x9d\x04\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xdd\x04\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -8661,7 +9361,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\binput_of\x18( \x01(\tR\ainputOf\x122\n" +
 	"\x06folder\x18) \x01(\v2\x1a.consort.command.v1.FolderR\x06folder\x12\x14\n" +
 	"\x05named\x18* \x01(\bR\x05named\x12<\n" +
-	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\"Q\n" +
+	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\x12\x1c\n" +
+	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
+	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
+	"formerHash\"Q\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +
@@ -8866,19 +9569,22 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12/\n" +
-	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\x81\x01\n" +
+	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xc1\x01\n" +
 	"\x04File\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12!\n" +
-	"\fcontent_type\x18\x05 \x01(\tR\vcontentType\"\x8f\x01\n" +
+	"\fcontent_type\x18\x05 \x01(\tR\vcontentType\x12\x1c\n" +
+	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
+	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
+	"formerHash\"\x8f\x01\n" +
 	"\rStageManifest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x05R\x04part\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd2\x01\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x92\x02\n" +
 	"\x06Output\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -8889,7 +9595,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04size\x18\x05 \x01(\x03R\x04size\x12!\n" +
 	"\fcontent_type\x18\x06 \x01(\tR\vcontentType\x12\x14\n" +
 	"\x05files\x18\a \x01(\x03R\x05files\x12\x16\n" +
-	"\x06folder\x18\b \x01(\bR\x06folder\"\xe9\x01\n" +
+	"\x06folder\x18\b \x01(\bR\x06folder\x12\x1c\n" +
+	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
+	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
+	"formerHash\"\xe9\x01\n" +
 	"\x06Commit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -8994,7 +9703,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\t_max_jobsB\f\n" +
 	"\n" +
 	"_max_bytesB\b\n" +
-	"\x06_share\"\x85\x02\n" +
+	"\x06_share\"\xa2\x02\n" +
 	"\bAddToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -9008,7 +9717,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"configured\x12\x1a\n" +
 	"\boperator\x18\b \x01(\bR\boperator\x12!\n" +
 	"\fcreated_with\x18\t \x01(\tR\vcreatedWith\x12\x15\n" +
-	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\"J\n" +
+	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\x12\x1b\n" +
+	"\bimported\x18\xd2\x01 \x01(\bR\bimported\"J\n" +
 	"\x12AddApplicationUser\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\"1\n" +
@@ -9171,7 +9881,60 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06Source\x12\x14\n" +
 	"\x05sweep\x18\x01 \x01(\tR\x05sweep\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\rR\x05index\x12\x10\n" +
-	"\x03job\x18\x03 \x01(\tR\x03jobB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
+	"\x03job\x18\x03 \x01(\tR\x03job\"Y\n" +
+	"\n" +
+	"ImportJobs\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x123\n" +
+	"\x04jobs\x18\x02 \x03(\v2\x1f.consort.command.v1.ImportedJobR\x04jobs\"\xa3\x04\n" +
+	"\vImportedJob\x127\n" +
+	"\arequest\x18\x01 \x01(\v2\x1d.consort.command.v1.CreateJobR\arequest\x12\x1b\n" +
+	"\tformer_id\x18\x02 \x01(\tR\bformerId\x12\x14\n" +
+	"\x05phase\x18\x03 \x01(\tR\x05phase\x12\x18\n" +
+	"\aunended\x18\x04 \x01(\bR\aunended\x12\x16\n" +
+	"\x06public\x18\x05 \x01(\bR\x06public\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x06 \x01(\x03R\tcreatedUs\x12\x1d\n" +
+	"\n" +
+	"started_us\x18\a \x01(\x03R\tstartedUs\x12\x19\n" +
+	"\bended_us\x18\b \x01(\x03R\aendedUs\x12\x18\n" +
+	"\amessage\x18\t \x01(\tR\amessage\x12\x19\n" +
+	"\bbatch_id\x18\n" +
+	" \x01(\tR\abatchId\x12/\n" +
+	"\x04logs\x18\v \x03(\v2\x1b.consort.command.v1.LogFileR\x04logs\x124\n" +
+	"\aoutputs\x18\f \x03(\v2\x1a.consort.command.v1.OutputR\aoutputs\x12!\n" +
+	"\fstaged_parts\x18\r \x01(\x05R\vstagedParts\x12\x1f\n" +
+	"\vstaged_hash\x18\x0e \x01(\fR\n" +
+	"stagedHash\x12=\n" +
+	"\tlast_part\x18\x0f \x01(\v2 .consort.command.v1.ImportedPartR\blastPart\"`\n" +
+	"\fImportedPart\x12.\n" +
+	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\x12 \n" +
+	"\vcollections\x18\x02 \x03(\tR\vcollections\"m\n" +
+	"\vStageImport\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x05R\x06number\x124\n" +
+	"\x04part\x18\x03 \x01(\v2 .consort.command.v1.ImportedPartR\x04part\"\xb8\x01\n" +
+	"\rImportOutcome\x12:\n" +
+	"\x04kind\x18\x01 \x01(\x0e2&.consort.command.v1.ImportOutcome.KindR\x04kind\x12\x10\n" +
+	"\x03job\x18\x02 \x01(\tR\x03job\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes\"C\n" +
+	"\x04Kind\x12\v\n" +
+	"\aREFUSED\x10\x00\x12\t\n" +
+	"\x05ADDED\x10\x01\x12\f\n" +
+	"\bREPLACED\x10\x02\x12\b\n" +
+	"\x04KEPT\x10\x03\x12\v\n" +
+	"\aDELETED\x10\x04\"\xa2\x01\n" +
+	"\n" +
+	"ImportUser\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
+	"\x06former\x18\x02 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x14\n" +
+	"\x05email\x18\x03 \x01(\tR\x05email\x122\n" +
+	"\x05token\x18\x04 \x01(\v2\x1c.consort.command.v1.AddTokenR\x05token\"n\n" +
+	"\n" +
+	"FormerUser\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaccount\x18\x02 \x01(\fR\aaccount\x12\x1a\n" +
+	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x16\n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groupsB\x1dZ\x1bconsort/coordinator/commandb\x06proto3"
 
 var (
 	file_coordinator_command_command_proto_rawDescOnce sync.Once
@@ -9185,235 +9948,257 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
 	(Input_Source)(0),               // 2: consort.command.v1.Input.Source
 	(SetAccess_Kind)(0),             // 3: consort.command.v1.SetAccess.Kind
 	(Value_Type)(0),                 // 4: consort.command.v1.Value.Type
-	(*Command)(nil),                 // 5: consort.command.v1.Command
-	(*Result)(nil),                  // 6: consort.command.v1.Result
-	(*LeaderStarted)(nil),           // 7: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),           // 8: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),            // 9: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),              // 10: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),               // 11: consort.command.v1.AdmitNode
-	(*Node)(nil),                    // 12: consort.command.v1.Node
-	(*RemoveNode)(nil),              // 13: consort.command.v1.RemoveNode
-	(*MarkState)(nil),               // 14: consort.command.v1.MarkState
-	(*RecordBackup)(nil),            // 15: consort.command.v1.RecordBackup
-	(*Comparison)(nil),              // 16: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 17: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 18: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 19: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),             // 20: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),               // 21: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),              // 22: consort.command.v1.GrantSites
-	(*Migrate)(nil),                 // 23: consort.command.v1.Migrate
-	(*Parameter)(nil),               // 24: consort.command.v1.Parameter
-	(*Input)(nil),                   // 25: consort.command.v1.Input
-	(*Gathering)(nil),               // 26: consort.command.v1.Gathering
-	(*ResolveJob)(nil),              // 27: consort.command.v1.ResolveJob
-	(*GatherRows)(nil),              // 28: consort.command.v1.GatherRows
-	(*Folder)(nil),                  // 29: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 30: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 31: consort.command.v1.Resources
-	(*Retry)(nil),                   // 32: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 33: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 34: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 35: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 36: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 37: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 38: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 39: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 40: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 41: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 42: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 43: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 44: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 45: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 46: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 47: consort.command.v1.Fragment
-	(*Software)(nil),                // 48: consort.command.v1.Software
-	(*Config)(nil),                  // 49: consort.command.v1.Config
-	(*Facts)(nil),                   // 50: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 51: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 52: consort.command.v1.File
-	(*StageManifest)(nil),           // 53: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 54: consort.command.v1.Output
-	(*Commit)(nil),                  // 55: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 56: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 57: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 58: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 59: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 60: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 61: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 62: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 63: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 64: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 65: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 66: consort.command.v1.Names
-	(*SaveUser)(nil),                // 67: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 68: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 69: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 70: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 71: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 72: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 73: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 74: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 75: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 76: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 77: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 78: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 79: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 80: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 81: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 82: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 83: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 84: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 85: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 86: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 87: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 88: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 89: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 90: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 91: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 92: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 93: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 94: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 95: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 96: consort.command.v1.RowOfSweep
-	(*ResetRows_Row)(nil),           // 97: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 98: consort.command.v1.RowOfSweep.Source
+	(ImportOutcome_Kind)(0),         // 5: consort.command.v1.ImportOutcome.Kind
+	(*Command)(nil),                 // 6: consort.command.v1.Command
+	(*Result)(nil),                  // 7: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 8: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 9: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 10: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 11: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 12: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 13: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 14: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 15: consort.command.v1.MarkState
+	(*RecordBackup)(nil),            // 16: consort.command.v1.RecordBackup
+	(*Comparison)(nil),              // 17: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 18: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 19: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 20: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),             // 21: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),               // 22: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),              // 23: consort.command.v1.GrantSites
+	(*Migrate)(nil),                 // 24: consort.command.v1.Migrate
+	(*Parameter)(nil),               // 25: consort.command.v1.Parameter
+	(*Input)(nil),                   // 26: consort.command.v1.Input
+	(*Gathering)(nil),               // 27: consort.command.v1.Gathering
+	(*ResolveJob)(nil),              // 28: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),              // 29: consort.command.v1.GatherRows
+	(*Folder)(nil),                  // 30: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 31: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 32: consort.command.v1.Resources
+	(*Retry)(nil),                   // 33: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 34: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 35: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 36: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 37: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 38: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 39: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 40: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 41: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 42: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 43: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 44: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 45: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 46: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 47: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 48: consort.command.v1.Fragment
+	(*Software)(nil),                // 49: consort.command.v1.Software
+	(*Config)(nil),                  // 50: consort.command.v1.Config
+	(*Facts)(nil),                   // 51: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 52: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 53: consort.command.v1.File
+	(*StageManifest)(nil),           // 54: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 55: consort.command.v1.Output
+	(*Commit)(nil),                  // 56: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 57: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 58: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 59: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 60: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 61: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 62: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 63: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 64: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 65: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 66: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 67: consort.command.v1.Names
+	(*SaveUser)(nil),                // 68: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 69: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 70: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 71: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 72: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 73: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 74: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 75: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 76: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 77: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 78: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 79: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 80: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 81: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 82: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 83: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 84: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 85: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 86: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 87: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 88: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 89: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 90: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 91: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 92: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 93: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 94: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 95: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 96: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 97: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 98: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 99: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 100: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 101: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 102: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 103: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 104: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 105: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 106: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	7,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	8,   // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	10,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	11,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	12,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	13,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	9,   // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	14,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	16,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	15,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	18,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	19,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	34,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	35,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	36,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	37,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	38,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	39,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	40,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	41,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	51,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	53,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	55,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	56,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	58,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	43,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	59,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	60,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	61,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	62,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	63,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	30,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	64,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	65,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	67,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	68,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	69,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	70,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	72,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	73,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	77,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	78,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	79,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	76,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	84,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	85,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	86,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	74,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	75,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	80,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	81,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	83,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	87,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	88,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	23,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	20,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	21,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	22,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	27,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	28,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	90,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	91,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	92,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	93,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	94,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	95,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	71,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	0,   // 67: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	9,   // 68: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	17,  // 69: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	24,  // 70: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,   // 71: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,   // 72: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	29,  // 73: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	26,  // 74: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	25,  // 75: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	25,  // 76: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	52,  // 77: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	24,  // 78: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	25,  // 79: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	31,  // 80: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	32,  // 81: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	33,  // 82: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	96,  // 83: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	24,  // 84: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	25,  // 85: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	31,  // 86: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	33,  // 87: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	42,  // 88: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	44,  // 89: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	45,  // 90: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	46,  // 91: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	48,  // 92: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	49,  // 93: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	50,  // 94: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	52,  // 95: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	57,  // 96: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	50,  // 97: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	47,  // 98: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	50,  // 99: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	47,  // 100: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	57,  // 101: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	54,  // 102: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	89,  // 103: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	50,  // 104: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	47,  // 105: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	57,  // 106: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	66,  // 107: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	66,  // 108: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 109: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	82,  // 110: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 111: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 112: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	52,  // 113: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	52,  // 114: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	24,  // 115: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	84,  // 116: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	97,  // 117: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	34,  // 118: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	98,  // 119: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	120, // [120:120] is the sub-list for method output_type
-	120, // [120:120] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	8,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	9,   // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	11,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	12,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	13,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	14,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	10,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	15,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	17,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	16,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	19,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	20,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	35,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	36,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	37,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	38,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	39,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	40,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	41,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	42,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	52,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	54,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	56,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	57,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	59,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	44,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	60,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	61,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	62,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	63,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	64,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	31,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	65,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	66,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	68,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	69,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	70,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	71,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	73,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	74,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	78,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	79,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	80,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	77,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	85,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	86,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	87,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	75,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	76,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	81,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	82,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	84,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	88,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	89,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	24,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	21,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	22,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	23,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	28,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	29,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	91,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	92,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	93,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	94,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	95,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	96,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	72,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	98,  // 67: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	101, // 68: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	103, // 69: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	0,   // 70: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	102, // 71: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	10,  // 72: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	18,  // 73: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	25,  // 74: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	1,   // 75: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	2,   // 76: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	30,  // 77: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	27,  // 78: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	26,  // 79: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	26,  // 80: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	53,  // 81: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	25,  // 82: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	26,  // 83: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	32,  // 84: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	33,  // 85: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	34,  // 86: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	97,  // 87: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	25,  // 88: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	26,  // 89: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	32,  // 90: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	34,  // 91: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	43,  // 92: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	45,  // 93: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	46,  // 94: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	47,  // 95: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	49,  // 96: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	50,  // 97: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	51,  // 98: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 99: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	58,  // 100: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	51,  // 101: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	48,  // 102: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	51,  // 103: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	48,  // 104: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	58,  // 105: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	55,  // 106: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	90,  // 107: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	51,  // 108: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	48,  // 109: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	58,  // 110: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	67,  // 111: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	67,  // 112: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	3,   // 113: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	83,  // 114: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	3,   // 115: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	4,   // 116: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	53,  // 117: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	53,  // 118: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	25,  // 119: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	85,  // 120: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	105, // 121: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	35,  // 122: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	106, // 123: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	99,  // 124: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	35,  // 125: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	46,  // 126: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	55,  // 127: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	100, // 128: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	53,  // 129: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	100, // 130: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	5,   // 131: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	104, // 132: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	71,  // 133: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -9489,6 +10274,9 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_ResetRows)(nil),
 		(*Command_StartRows)(nil),
 		(*Command_AddApplicationUser)(nil),
+		(*Command_ImportJobs)(nil),
+		(*Command_StageImport)(nil),
+		(*Command_ImportUser)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[30].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[45].OneofWrappers = []any{}
@@ -9501,8 +10289,8 @@ func file_coordinator_command_command_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   94,
+			NumEnums:      6,
+			NumMessages:   101,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

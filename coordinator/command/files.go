@@ -29,6 +29,11 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	for _, job := range c.GetStartRows().GetJobs() {
 		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
 	}
+	files = addFiles(files, c.GetStageImport().GetPart().GetFiles())
+	for _, job := range c.GetImportJobs().GetJobs() {
+		files = addFiles(addInputs(files, job.GetRequest().GetInputs()), job.Logs)
+		files = addFiles(files, job.GetLastPart().GetFiles())
+	}
 	return addFiles(files, c.facts().GetLogs())
 }
 

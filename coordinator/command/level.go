@@ -26,13 +26,17 @@ const (
 	LevelSweeps = 6
 	// LevelPortals adds applications with their tokens and users, and tokens for the pages of portals.
 	LevelPortals = 7
+	// LevelImports adds jobs, users and tokens that are imported from another system, and definitions that run its codes.
+	LevelImports = 8
 
-	newestLevel = LevelPortals
+	newestLevel = LevelImports
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesImports():
+		return LevelImports
 	case c.usesPortals():
 		return LevelPortals
 	case c.usesSweeps(), c.usesValues(), c.usesChains():

@@ -108,6 +108,7 @@ func (s *Service) liveTail(
 	return s.cfg.Live.Read(ctx, r)
 }
 
+// newestAttempt returns a job with its newest attempt, or nil. That of an imported job has nothing but logs.
 func (s *Service) newestAttempt(
 	ctx context.Context, p auth.Principal, list, id string,
 ) (*state.Job, *state.Attempt, error) {
@@ -122,6 +123,11 @@ func (s *Service) newestAttempt(
 		}
 		if uws.Phase(j.Phase) == uws.Archived {
 			return fmt.Errorf("%w: %w", command.ErrNotFound, errDestroyed)
+		}
+		if j.RanElsewhere() {
+			spec, err := v.Spec(id)
+			attempt = &state.Attempt{Facts: &command.Facts{Logs: spec.GetFormerLogs()}}
+			return err
 		}
 		if j.Epoch == 0 {
 			return nil

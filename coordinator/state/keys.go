@@ -130,6 +130,11 @@ const (
 	tagFollower = '+' // + id:source kind id                                 by Job.awaits; the kinds are in chains.go
 	tagGathered = ',' // , id u32:part                                       GatheredPart
 
+	// Imported jobs; from level 8.
+	tagFormerJob      = '<' // < text:former id                              FormerJob
+	tagFormerFile     = '=' // = text:former id                              FormerFile
+	tagImportedSecond = '>' // > u64:microseconds                            ImportedSecond
+
 	// The first byte of a holder.
 	holderJob        = 'j'
 	holderLogs       = 'l'
@@ -228,6 +233,10 @@ func keyToken(user, id string) key   { return newKey(tagToken).text(user).text(i
 func keyUsage(owner string) key      { return newKey(tagUsage).text(owner) }
 func keyTokenHash(sha256 []byte) key { return newKey(tagTokenHash).bytes(sha256) }
 func keyOpenID(subject string) key   { return newKey(tagOpenID).text(subject) }
+
+func keyFormerJob(id string) key     { return newKey(tagFormerJob).text(id) }
+func keyFormerFile(id string) key    { return newKey(tagFormerFile).text(id) }
+func keyImportedSecond(us int64) key { return newKey(tagImportedSecond).u64(uint64(us)) }
 
 // prefixAudit is the prefix of the entries of the audit log that a query selects.
 func prefixAudit(q AuditQuery) key {

@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -492,6 +492,7 @@ type Job struct {
 	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
 	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
+	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,6 +933,249 @@ func (x *Job) GetSharedAlone() bool {
 	return false
 }
 
+func (x *Job) GetFormer() *Former {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
+// Former is what a job was in the system from which it was imported.
+type Former struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	BatchId       string                 `protobuf:"bytes,2,opt,name=batch_id,json=batchId,proto3" json:"batch_id,omitempty"`
+	Public        bool                   `protobuf:"varint,3,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
+	Unended       bool                   `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there, so a later import replaces it
+	Adopted       bool                   `protobuf:"varint,5,opt,name=adopted,proto3" json:"adopted,omitempty"` // it came as a draft, and was changed, run or aborted here. Now it is like other jobs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Former) Reset() {
+	*x = Former{}
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Former) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Former) ProtoMessage() {}
+
+func (x *Former) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Former.ProtoReflect.Descriptor instead.
+func (*Former) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Former) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Former) GetBatchId() string {
+	if x != nil {
+		return x.BatchId
+	}
+	return ""
+}
+
+func (x *Former) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
+}
+
+func (x *Former) GetUnended() bool {
+	if x != nil {
+		return x.Unended
+	}
+	return false
+}
+
+func (x *Former) GetAdopted() bool {
+	if x != nil {
+		return x.Adopted
+	}
+	return false
+}
+
+// FormerJob leads from a former id to a job. It stays when the job is deleted, so that no import brings that back.
+type FormerJob struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FormerId      string                 `protobuf:"bytes,1,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`
+	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
+	Source        string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerJob) Reset() {
+	*x = FormerJob{}
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerJob) ProtoMessage() {}
+
+func (x *FormerJob) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerJob.ProtoReflect.Descriptor instead.
+func (*FormerJob) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *FormerJob) GetFormerId() string {
+	if x != nil {
+		return x.FormerId
+	}
+	return ""
+}
+
+func (x *FormerJob) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *FormerJob) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+// FormerFile leads from a former id to the first job that had the file.
+type FormerFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	File          *command.Input         `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"` // as another job would have it: a result of the job, or an upload for it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerFile) Reset() {
+	*x = FormerFile{}
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerFile) ProtoMessage() {}
+
+func (x *FormerFile) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerFile.ProtoReflect.Descriptor instead.
+func (*FormerFile) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FormerFile) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *FormerFile) GetFile() *command.Input {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+// ImportedSecond counts the imported jobs that were created in one second.
+type ImportedSecond struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportedSecond) Reset() {
+	*x = ImportedSecond{}
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportedSecond) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportedSecond) ProtoMessage() {}
+
+func (x *ImportedSecond) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportedSecond.ProtoReflect.Descriptor instead.
+func (*ImportedSecond) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ImportedSecond) GetJobs() int64 {
+	if x != nil {
+		return x.Jobs
+	}
+	return 0
+}
+
 type Failure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Class         string                 `protobuf:"bytes,1,opt,name=class,proto3" json:"class,omitempty"`
@@ -942,7 +1186,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1198,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[5]
+	mi := &file_coordinator_state_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1211,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{5}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Failure) GetClass() string {
@@ -996,13 +1240,14 @@ type Spec struct {
 	SiteChoice         *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
 	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
 	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
+	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Spec) Reset() {
 	*x = Spec{}
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1259,7 @@ func (x *Spec) String() string {
 func (*Spec) ProtoMessage() {}
 
 func (x *Spec) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[6]
+	mi := &file_coordinator_state_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1272,7 @@ func (x *Spec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spec.ProtoReflect.Descriptor instead.
 func (*Spec) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{6}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Spec) GetParameters() []*command.Parameter {
@@ -1086,6 +1331,13 @@ func (x *Spec) GetAsked() []*command.Input {
 	return nil
 }
 
+func (x *Spec) GetFormerLogs() []*command.LogFile {
+	if x != nil {
+		return x.FormerLogs
+	}
+	return nil
+}
+
 // GatheredPart has the results of one GatherRows.
 type GatheredPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1096,7 +1348,7 @@ type GatheredPart struct {
 
 func (x *GatheredPart) Reset() {
 	*x = GatheredPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1360,7 @@ func (x *GatheredPart) String() string {
 func (*GatheredPart) ProtoMessage() {}
 
 func (x *GatheredPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[7]
+	mi := &file_coordinator_state_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1373,7 @@ func (x *GatheredPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatheredPart.ProtoReflect.Descriptor instead.
 func (*GatheredPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{7}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GatheredPart) GetResults() []*command.Input {
@@ -1143,7 +1395,7 @@ type External struct {
 
 func (x *External) Reset() {
 	*x = External{}
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1407,7 @@ func (x *External) String() string {
 func (*External) ProtoMessage() {}
 
 func (x *External) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[8]
+	mi := &file_coordinator_state_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1420,7 @@ func (x *External) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use External.ProtoReflect.Descriptor instead.
 func (*External) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{8}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *External) GetRole() string {
@@ -1219,7 +1471,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1483,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[9]
+	mi := &file_coordinator_state_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1496,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{9}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Attempt) GetJob() string {
@@ -1382,7 +1634,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1646,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[10]
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1659,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{10}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -1431,7 +1683,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1695,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[11]
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1708,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -1523,7 +1775,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1787,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[12]
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1800,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Definition) GetName() string {
@@ -1661,7 +1913,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1925,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[13]
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1938,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -1720,7 +1972,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1984,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1997,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -1765,7 +2017,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +2029,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +2042,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -1813,7 +2065,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1825,7 +2077,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1838,7 +2090,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -1890,7 +2142,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2154,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2167,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Site) GetName() string {
@@ -2022,7 +2274,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2286,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2299,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -2089,7 +2341,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2353,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2366,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2149,7 +2401,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2413,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2426,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2203,7 +2455,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2467,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2480,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2265,7 +2517,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2529,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2542,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -2344,7 +2596,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2608,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2621,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -2438,7 +2690,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2702,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2715,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2540,13 +2792,14 @@ type User struct {
 	WebhookSalt      []byte                 `protobuf:"bytes,61,opt,name=webhook_salt,json=webhookSalt,proto3" json:"webhook_salt,omitempty"`                   // from which the secret of the webhook is derived
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
+	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2811,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2824,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *User) GetName() string {
@@ -2686,6 +2939,13 @@ func (x *User) GetApplication() string {
 	return ""
 }
 
+func (x *User) GetFormer() *command.FormerUser {
+	if x != nil {
+		return x.Former
+	}
+	return nil
+}
+
 // Invitation is a secret with which a user can set a password once.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2697,7 +2957,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2969,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2982,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -2755,7 +3015,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +3027,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +3040,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Group) GetName() string {
@@ -2854,13 +3114,14 @@ type Token struct {
 	Session       *Session               `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`                            // only for the token of a login
 	CreatedWith   string                 `protobuf:"bytes,11,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"` // id of the token with which it was created; it ends with that one
 	Codes         []string               `protobuf:"bytes,200,rep,name=codes,proto3" json:"codes,omitempty"`                               // it is only for the user's own jobs of these definitions; none: no such limit
+	Imported      bool                   `protobuf:"varint,210,opt,name=imported,proto3" json:"imported,omitempty"`                        // another system has made it; from level 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +3133,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +3146,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Token) GetId() string {
@@ -2972,6 +3233,13 @@ func (x *Token) GetCodes() []string {
 	return nil
 }
 
+func (x *Token) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
+}
+
 // Session says how a user logged in.
 type Session struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2984,7 +3252,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3264,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3277,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Session) GetMethod() string {
@@ -3047,7 +3315,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3327,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3340,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -3125,7 +3393,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3405,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3418,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -3213,7 +3481,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3493,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3506,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -3317,7 +3585,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3597,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3610,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -3380,7 +3648,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3660,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3673,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Link) GetId() string {
@@ -3455,7 +3723,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3735,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3748,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3542,7 +3810,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3554,7 +3822,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3567,7 +3835,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Sweep) GetId() string {
@@ -3788,7 +4056,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3800,7 +4068,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3813,7 +4081,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -3871,7 +4139,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4151,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4164,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -3945,7 +4213,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +4225,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +4238,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -4070,7 +4338,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xd0\x0e\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x83\x0f\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -4144,10 +4412,27 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vreplaced_by\x18\xae\x01 \x01(\tR\n" +
 	"replacedBy\x12\x1c\n" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
-	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAloneJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"9\n" +
+	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAlone\x121\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06formerJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x7f\n" +
+	"\x06Former\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
+	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
+	"\x06public\x18\x03 \x01(\bR\x06public\x12\x18\n" +
+	"\aunended\x18\x04 \x01(\bR\aunended\x12\x18\n" +
+	"\aadopted\x18\x05 \x01(\bR\aadopted\"R\n" +
+	"\tFormerJob\x12\x1b\n" +
+	"\tformer_id\x18\x01 \x01(\tR\bformerId\x12\x10\n" +
+	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\"M\n" +
+	"\n" +
+	"FormerFile\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12-\n" +
+	"\x04file\x18\x02 \x01(\v2\x19.consort.command.v1.InputR\x04file\"$\n" +
+	"\x0eImportedSecond\x12\x12\n" +
+	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xc4\x03\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\x83\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -4159,7 +4444,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vsite_choice\x18\x06 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12/\n" +
 	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\x120\n" +
-	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\"C\n" +
+	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\x12=\n" +
+	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
+	"formerLogs\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
 	"\bExternal\x12\x12\n" +
@@ -4303,7 +4590,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\x8a\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xc3\x04\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -4325,7 +4612,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\f \x01(\v2\x1c.consort.state.v1.InvitationR\n" +
 	"invitation\x12!\n" +
-	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\"C\n" +
+	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\x127\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -4340,7 +4628,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"created_us\x18\x04 \x01(\x03R\tcreatedUs\x12\x14\n" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
-	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\"\xd9\x02\n" +
+	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4359,7 +4647,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\asession\x18\n" +
 	" \x01(\v2\x19.consort.state.v1.SessionR\asession\x12!\n" +
 	"\fcreated_with\x18\v \x01(\tR\vcreatedWith\x12\x15\n" +
-	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\"R\n" +
+	"\x05codes\x18\xc8\x01 \x03(\tR\x05codes\x12\x1b\n" +
+	"\bimported\x18\xd2\x01 \x01(\bR\bimported\"R\n" +
 	"\aSession\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x17\n" +
@@ -4482,7 +4771,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -4491,101 +4780,111 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*NodeInvitation)(nil),                  // 4: consort.state.v1.NodeInvitation
 	(*RaftConfiguration)(nil),               // 5: consort.state.v1.RaftConfiguration
 	(*Job)(nil),                             // 6: consort.state.v1.Job
-	(*Failure)(nil),                         // 7: consort.state.v1.Failure
-	(*Spec)(nil),                            // 8: consort.state.v1.Spec
-	(*GatheredPart)(nil),                    // 9: consort.state.v1.GatheredPart
-	(*External)(nil),                        // 10: consort.state.v1.External
-	(*Attempt)(nil),                         // 11: consort.state.v1.Attempt
-	(*ManifestPart)(nil),                    // 12: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 13: consort.state.v1.Results
-	(*Definition)(nil),                      // 14: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 15: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 16: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 17: consort.state.v1.OwnedInput
-	(*Migration)(nil),                       // 18: consort.state.v1.Migration
-	(*Site)(nil),                            // 19: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 20: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 21: consort.state.v1.Content
-	(*Folder)(nil),                          // 22: consort.state.v1.Folder
-	(*Request)(nil),                         // 23: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 24: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 25: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 26: consort.state.v1.Retraction
-	(*User)(nil),                            // 27: consort.state.v1.User
-	(*Invitation)(nil),                      // 28: consort.state.v1.Invitation
-	(*Group)(nil),                           // 29: consort.state.v1.Group
-	(*Token)(nil),                           // 30: consort.state.v1.Token
-	(*Session)(nil),                         // 31: consort.state.v1.Session
-	(*Access)(nil),                          // 32: consort.state.v1.Access
-	(*Usage)(nil),                           // 33: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 34: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 35: consort.state.v1.Sharing
-	(*Link)(nil),                            // 36: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 37: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 38: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 39: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 40: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 41: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 42: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 43: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 44: consort.command.v1.Comparison
-	(*command.Parameter)(nil),               // 45: consort.command.v1.Parameter
-	(*command.Input)(nil),                   // 46: consort.command.v1.Input
-	(*command.Resources)(nil),               // 47: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 48: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 49: consort.command.v1.SiteChoice
-	(*command.Facts)(nil),                   // 50: consort.command.v1.Facts
-	(*command.File)(nil),                    // 51: consort.command.v1.File
-	(*command.Output)(nil),                  // 52: consort.command.v1.Output
-	(*command.Value)(nil),                   // 53: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 54: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 55: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 56: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 57: consort.command.v1.Fragment
-	(command.SetAccess_Kind)(0),             // 58: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 59: consort.command.v1.ShareJob
+	(*Former)(nil),                          // 7: consort.state.v1.Former
+	(*FormerJob)(nil),                       // 8: consort.state.v1.FormerJob
+	(*FormerFile)(nil),                      // 9: consort.state.v1.FormerFile
+	(*ImportedSecond)(nil),                  // 10: consort.state.v1.ImportedSecond
+	(*Failure)(nil),                         // 11: consort.state.v1.Failure
+	(*Spec)(nil),                            // 12: consort.state.v1.Spec
+	(*GatheredPart)(nil),                    // 13: consort.state.v1.GatheredPart
+	(*External)(nil),                        // 14: consort.state.v1.External
+	(*Attempt)(nil),                         // 15: consort.state.v1.Attempt
+	(*ManifestPart)(nil),                    // 16: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 17: consort.state.v1.Results
+	(*Definition)(nil),                      // 18: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 19: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 20: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 21: consort.state.v1.OwnedInput
+	(*Migration)(nil),                       // 22: consort.state.v1.Migration
+	(*Site)(nil),                            // 23: consort.state.v1.Site
+	(*ClosedDefinition)(nil),                // 24: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 25: consort.state.v1.Content
+	(*Folder)(nil),                          // 26: consort.state.v1.Folder
+	(*Request)(nil),                         // 27: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 28: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 29: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 30: consort.state.v1.Retraction
+	(*User)(nil),                            // 31: consort.state.v1.User
+	(*Invitation)(nil),                      // 32: consort.state.v1.Invitation
+	(*Group)(nil),                           // 33: consort.state.v1.Group
+	(*Token)(nil),                           // 34: consort.state.v1.Token
+	(*Session)(nil),                         // 35: consort.state.v1.Session
+	(*Access)(nil),                          // 36: consort.state.v1.Access
+	(*Usage)(nil),                           // 37: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 38: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 39: consort.state.v1.Sharing
+	(*Link)(nil),                            // 40: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 41: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 42: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 43: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 44: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 45: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 46: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 47: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 48: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 49: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 50: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 51: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 52: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 53: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 54: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 55: consort.command.v1.Facts
+	(*command.File)(nil),                    // 56: consort.command.v1.File
+	(*command.Output)(nil),                  // 57: consort.command.v1.Output
+	(*command.Value)(nil),                   // 58: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 59: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 60: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 61: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 62: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 63: consort.command.v1.FormerUser
+	(command.SetAccess_Kind)(0),             // 64: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 65: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	42, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	43, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	46, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	47, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	44, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
-	7,  // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	35, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
-	45, // 6: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	46, // 7: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	47, // 8: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	48, // 9: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	10, // 10: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	49, // 11: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	46, // 12: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	46, // 13: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	50, // 14: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	51, // 15: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	52, // 16: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	53, // 17: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	54, // 18: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	45, // 19: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	55, // 20: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 21: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	56, // 22: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	57, // 23: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 24: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	26, // 25: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	28, // 26: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	31, // 27: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	58, // 28: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	36, // 29: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	51, // 30: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	39, // 31: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	40, // 32: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	35, // 33: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	59, // 34: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	48, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
+	39, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
+	49, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	50, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	49, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	51, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	52, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	53, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	49, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	54, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	49, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	55, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	56, // 18: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	57, // 19: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	58, // 20: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	59, // 21: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	50, // 22: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	60, // 23: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 24: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	61, // 25: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	62, // 26: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 27: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	30, // 28: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	32, // 29: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	63, // 30: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	35, // 31: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	64, // 32: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	40, // 33: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	56, // 34: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	43, // 35: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	44, // 36: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	39, // 37: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	65, // 38: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -4593,14 +4892,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[36].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   40,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -51,6 +51,9 @@ type Job struct {
 	Row        string `json:"row,omitempty"`        // name of its row there
 	Replaces   string `json:"replaces,omitempty"`   // the job in whose place it was created
 	ReplacedBy string `json:"replacedBy,omitempty"` // the job that has taken its place
+
+	FormerID      string `json:"formerId,omitempty"`      // of an imported job, in the system that it comes from
+	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
 }
 
 // Settings returns the settings that the job has.

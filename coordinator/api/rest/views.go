@@ -36,6 +36,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.Started, view.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
 	view.ReusedFrom, view.Incomplete, view.Notes = j.ReusedFrom, j.Incomplete, j.Notes()
 	view.Sweep, view.Row, view.Replaces, view.ReplacedBy = j.Sweep, j.Row, j.Replaces, j.ReplacedBy
+	view.FormerID, view.FormerBatchID = j.Former.GetId(), j.Former.GetBatchId()
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
 	view.Values = j.Returned()
 	addInputURLs(&view)

@@ -1,0 +1,90 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+)
+
+// This file finds imported jobs and their files by the ids that they had in another system.
+
+// IDOf returns the id of the job that has a former id. Any other text is returned as it is. It checks no right: the
+// function that gets the id does.
+func (s *Service) IDOf(ctx context.Context, id string) (string, error) {
+	err := s.view(ctx, func(v *state.View) error {
+		former, err := v.FormerJob(id)
+		if err != nil {
+			return ignoreNotFound(err)
+		}
+		if _, err := v.JobOrDeleted(id); err != nil { // a former id never hides a job
+			id = former.Job
+		}
+		return nil
+	})
+	return id, err
+}
+
+// OpenFormerFile opens the result or input with a former id, if p may read its job. The caller closes it.
+func (s *Service) OpenFormerFile(ctx context.Context, p auth.Principal, formerID string) (*File, error) {
+	f, j, err := s.formerFile(ctx, formerID)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err != nil {
+		return nil, err
+	}
+	return s.openFile(&Job{Job: j}, f.FileName, f.Sha256, f.Size, f.ContentType)
+}
+
+// FormerFileReference returns "consort:<job>/…" for the file with a former id. The rights are checked when the reference
+// is used.
+func (s *Service) FormerFileReference(ctx context.Context, formerID string) (string, error) {
+	f, j, err := s.formerFile(ctx, formerID)
+	if err != nil {
+		return "", err
+	}
+	if f.Source == command.Input_JOB {
+		return definition.ResultScheme + j.Id + "/" + f.FromResult, nil
+	}
+	return definition.ResultScheme + j.Id + "/" + definition.InputPrefix + f.Name + "/" + f.FileName, nil
+}
+
+func (s *Service) formerFile(ctx context.Context, formerID string) (f *command.Input, j *state.Job, err error) {
+	err = s.view(ctx, func(v *state.View) error {
+		f, j, err = v.FormerFile(formerID)
+		return err
+	})
+	return f, j, err
+}
+
+// FormerLog returns a log of an imported job, or a file of the provenance that the other system wrote. It is nil if the
+// job has none with this name, which is one of userapi.ImportedLogs.
+func (j *Job) FormerLog(name string) *command.LogFile {
+	logs := j.Spec.GetFormerLogs()
+	if i := slices.IndexFunc(logs, func(l *command.LogFile) bool { return l.Name == name }); i >= 0 {
+		return logs[i]
+	}
+	return nil
+}
+
+// OpenFormerLog opens a FormerLog. An archived job keeps only those with provenance. The caller closes it.
+func (s *Service) OpenFormerLog(j *Job, name string) (*File, error) {
+	l := j.FormerLog(name)
+	switch {
+	case l == nil:
+		return nil, fmt.Errorf("%w: the job was imported without %.40q", command.ErrNotFound, name)
+	case !state.IsFormerProvenance(l):
+		return s.openFile(j, name, l.Sha256, l.Size, userapi.ImportedLogs[name])
+	}
+	f, err := s.cfg.Files.Open(l.Sha256)
+	if err != nil {
+		return nil, fmt.Errorf("open %s of job %s: %w", name, j.Id, err)
+	}
+	return &File{Reader: f, Name: name, ContentType: userapi.ImportedLogs[name], SHA256: l.Sha256, Size: l.Size}, nil
+}

@@ -1,0 +1,53 @@
+package state
+
+import (
+	"strings"
+
+	"consort/coordinator/command"
+	"consort/shared/uws"
+)
+
+// MaxFormerID is the greatest length in bytes of the former id of a job or file, and of a former hash.
+const MaxFormerID = 128
+
+// IsAsImported reports whether a job was imported, and is no draft that a user has adopted since. Such a job counts for
+// no limit.
+func (j *Job) IsAsImported() bool { return j.GetFormer() != nil && !j.Former.Adopted }
+
+// RanElsewhere reports whether a job has ended in the system from which it was imported. It has no attempt.
+func (j *Job) RanElsewhere() bool { return j.IsAsImported() && phase(j) != uws.Pending }
+
+// IsReplaceable reports whether another import replaces a job.
+func (j *Job) IsReplaceable() bool { return j.IsAsImported() && j.Former.Unended && isListed(j) }
+
+// FormerJob returns where a former id leads. The job may be deleted.
+func (v *View) FormerJob(formerID string) (*FormerJob, error) {
+	if len(formerID) > MaxFormerID {
+		return nil, ErrNotFound
+	}
+	return readOne(v, keyFormerJob(formerID), new(FormerJob))
+}
+
+// FormerFile returns the file with a former id, and the job that has it. That job may be archived.
+func (v *View) FormerFile(formerID string) (*command.Input, *Job, error) {
+	if len(formerID) > MaxFormerID {
+		return nil, nil, ErrNotFound
+	}
+	f, err := readOne(v, keyFormerFile(formerID), new(FormerFile))
+	if err != nil {
+		return nil, nil, err
+	}
+	j, err := v.Job(f.Job)
+	if err == nil && !f.isVisibleIn(j) {
+		return nil, nil, ErrNotFound
+	}
+	return f.File, j, err
+}
+
+// isVisibleIn reports whether the job of a file has it. A result is staged before that.
+func (f *FormerFile) isVisibleIn(j *Job) bool {
+	return j != nil && !j.Deleted && (f.File.Source != command.Input_JOB || j.ResultsEpoch > 0)
+}
+
+// IsFormerProvenance reports whether one of Spec.FormerLogs is provenance, which an archived job keeps.
+func IsFormerProvenance(l *command.LogFile) bool { return strings.HasPrefix(l.Name, logProvenance) }
