@@ -17,6 +17,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/uws"
@@ -48,10 +49,13 @@ type listPage struct {
 	AllOwners            bool
 	CanBeShared          bool // anonymous users cannot get shares
 	Tabs                 []tab
+	Headings             []heading
 	Rows                 []row
 	RowsHTML             []template.HTML // Rows, already rendered; rendering them again would be slow
 	Empty                emptyList
 	Older, Newest        string // addresses; "" if there is no such page
+	First, Next          string // likewise, in a sorted list
+	SortedPart           int64  // how many lines were sorted, if these are not all
 	ConfirmURL, CodesURL string
 
 	Root string // for links to the manual
@@ -164,34 +168,48 @@ func (l *jobList) load(ctx context.Context) (*listPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := l.Jobs.Page(ctx, l.user, withSweeps(query))
-	if err != nil {
-		return nil, err
-	}
 	p := &listPage{
 		Root:    l.root,
 		Filters: l.filters, AllOwners: l.allOwners(), CanBeShared: !l.user.Anonymous,
 		ConfirmURL: l.path("jobs", "confirm"),
 		CodesURL:   l.root + "/",
+		Headings:   l.filters.headings(),
 	}
-	if p.Rows, err = l.rows(found.Jobs); err != nil {
+	add := l.addNewest
+	if l.filters.isSorted() {
+		add = l.addSorted
+	}
+	read := func(q jobs.Query) (*state.JobPage, error) { return l.Jobs.Page(ctx, l.user, q) }
+	if err := add(p, withSweeps(query), read); err != nil {
 		return nil, err
 	}
-	p.Rows = l.addSweeps(p.Rows, found.Sweeps)
-	if found.Next != "" {
-		p.Older = l.filters.with("cursor", found.Next).address()
-	}
 	if query.Cursor != "" {
-		p.Newest = l.filters.with("cursor", "").address()
+		p.Newest = l.filters.at("").address()
 	}
 	if p.Tabs, err = l.tabs(ctx); err != nil {
 		return nil, err
 	}
 	p.Empty = emptyList{
-		Show: len(p.Rows) == 0, NoJobs: !l.filters.narrowed() && len(query.Phases) == 0, Searching: found.Next != "",
+		Show: len(p.Rows) == 0, NoJobs: !l.filters.narrowed() && len(query.Phases) == 0, Searching: p.Older != "",
 		AllURL: l.path("jobs"), CodesURL: l.root + "/", Older: p.Older,
 	}
 	return p, nil
+}
+
+// addNewest adds one page of the list with the newest job first, and the link to the next page.
+func (l *jobList) addNewest(p *listPage, q jobs.Query, read func(jobs.Query) (*state.JobPage, error)) error {
+	found, err := read(q)
+	if err != nil {
+		return err
+	}
+	if p.Rows, err = l.rows(found.Jobs); err != nil {
+		return err
+	}
+	p.Rows = l.addSweeps(p.Rows, found.Sweeps)
+	if found.Next != "" {
+		p.Older = l.filters.at(found.Next).address()
+	}
+	return nil
 }
 
 func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
@@ -207,7 +225,7 @@ func (l *jobList) tabs(ctx context.Context) ([]tab, error) {
 	hasCounts := !l.filters.with("owner", "").narrowed() // the counters know only phase and owner
 	var tabs []tab
 	for _, g := range phaseGroups {
-		link := l.filters.with("phase", g.name).with("cursor", "")
+		link := l.filters.with("phase", g.name).at("")
 		t := tab{
 			URL: link.address(), Title: g.title, HasCount: hasCounts && g.name != "archived",
 			Current: g.name == l.filters.Get("phase"),

@@ -22,22 +22,29 @@ func withSweeps(q jobs.Query) jobs.Query {
 // addSweeps puts sweeps between the jobs of a list. Those that a search has found come first.
 func (l *jobList) addSweeps(others []row, sweeps []*state.Sweep) (rows []row) {
 	for _, s := range sweeps {
-		r := row{
-			Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
-			URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
-			Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
-			Input: "varies " + s.Varies, Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
-		}
-		if l.allOwners() || s.Owner != l.user.Owner() {
-			r.Owner = s.Owner
-		}
-		rows = append(rows, r)
+		rows = append(rows, l.sweepRow(s))
 	}
 	if rows = append(rows, others...); !l.filters.Has("search") {
 		slices.SortStableFunc(rows, func(a, b row) int { return b.Created.Compare(a.Created) })
 	}
 	return rows
 }
+
+// sweepRow returns what the list shows of a sweep.
+func (l *jobList) sweepRow(s *state.Sweep) row {
+	r := row{
+		Phase: string(s.Phase()), ID: s.Id, ShortID: "sweep of " + page.Count(int(s.Rows), "row"), IsSweep: true,
+		URL: page.SweepPath(l.root, l.user.Owner(), s), Title: s.Name, Code: s.Definition,
+		Created: time.UnixMicro(s.CreatedUs), Ran: span(s.CreatedUs, s.EndedUs),
+		Input: sweepInput(s), Outcome: page.SweepProgress(s), Failed: s.Counts.GetFailed() > 0,
+	}
+	if l.allOwners() || s.Owner != l.user.Owner() {
+		r.Owner = s.Owner
+	}
+	return r
+}
+
+func sweepInput(s *state.Sweep) string { return "varies " + s.Varies }
 
 // attentionTime is for how long the first page shows a sweep that has ended with failed rows.
 const attentionTime = 3 * 24 * time.Hour
