@@ -74,6 +74,9 @@ var standardFields = []string{"VERSION", "LANG", "FORMAT", "MAXREC", "QUERY_TIME
 func (d *Definition) Check(given map[string][]string, requireAll bool) (Values, []Problem) {
 	return d.checkValues(given, requireAll, func(p *Parameter, s string) (string, error) {
 		v, err := p.check(d.Format, s)
+		if p.Verbatim {
+			return v, err
+		}
 		if i := slices.IndexFunc(p.Default, func(usual string) bool { return err == nil && p.same(usual, v) }); i >= 0 {
 			return p.Default[i], nil // an old definition has another spelling
 		}
@@ -99,8 +102,7 @@ type valueCheck func(p *Parameter, s string) (string, error)
 func (d *Definition) checkValues(given map[string][]string, requireAll bool, check valueCheck) (Values, []Problem) {
 	byName, problems := d.groupByParameter(given)
 	var values Values
-	for i := range d.Parameters {
-		p := &d.Parameters[i]
+	for _, p := range d.valueParameters() {
 		v, found := p.effective(byName[p.Name], check)
 		problems = append(problems, found...)
 		if v != nil {
@@ -116,8 +118,7 @@ func (d *Definition) checkValues(given map[string][]string, requireAll bool, che
 // a parameter. They are not checked again: Check has returned them when the job was created.
 func (d *Definition) Effective(given func(name string) []string) Values {
 	list := make([]Value, 0, len(d.Parameters))
-	for i := range d.Parameters {
-		p := &d.Parameters[i]
+	for _, p := range d.valueParameters() {
 		if values := given(p.Name); len(values) > 0 {
 			list = append(list, Value{Name: p.Name, Values: values, Secret: p.Secret})
 		} else if p.Default != nil {
@@ -136,7 +137,11 @@ func (d *Definition) groupByParameter(given map[string][]string) (map[string][]s
 			byName[p.Name] = append(byName[p.Name], given[name]...)
 			continue
 		}
-		if d.Input(name) != nil || isReservedField(name) || slices.Contains(standardFields, strings.ToUpper(name)) {
+		if in := d.Input(name); in != nil {
+			byName[in.Name] = in.textOf(append(byName[in.Name], given[name]...))
+			continue
+		}
+		if IsReservedField(name) || slices.Contains(standardFields, strings.ToUpper(name)) {
 			continue
 		}
 		available := append(parameterNames(d), inputNames(d)...)
@@ -195,7 +200,7 @@ func (p *Parameter) problem(given, why string) Problem {
 func (d *Definition) findUnsafeValues(values Values) []Problem {
 	var problems []Problem
 	for v := range values.All() {
-		p := d.Parameter(v.Name)
+		p := d.ParameterOfValue(v.Name)
 		if i := slices.IndexFunc(v.Values, p.looksLikeOption); i >= 0 && d.beginsArgument(p) {
 			problems = append(problems,
 				p.problem(v.Values[i], `must not begin with "-", because the program would read it as an option`))
@@ -204,8 +209,8 @@ func (d *Definition) findUnsafeValues(values Values) []Problem {
 
 	for _, o := range d.Outputs {
 		list, _ := values.Get(o.NameFrom)
-		if len(list) == 1 && (pathProblem(list[0]) != "" || isPattern(list[0])) {
-			problems = append(problems, d.Parameter(o.NameFrom).problem(list[0], "must be a plain relative file name"))
+		if p := d.Parameter(o.NameFrom); p != nil && len(list) == 1 && !o.canHaveName(list[0]) {
+			problems = append(problems, p.problem(list[0], "must be a plain relative file name"))
 		}
 	}
 	return problems
@@ -308,9 +313,9 @@ func (d *Definition) CheckInputs(given map[string][]Reference, requireAll bool) 
 		in := &d.Inputs[i]
 		v, found := in.effective(byName[in.Name])
 		problems = append(problems, found...)
-		if v != nil {
+		if v != nil && !in.IsText(v.References[0]) { // Check returns the text
 			inputs = append(inputs, *v)
-		} else if in.Required && requireAll && len(found) == 0 {
+		} else if v == nil && in.Required && requireAll && len(found) == 0 {
 			problems = append(problems, Problem{Name: in.Name, Why: "must be given", Missing: true})
 		}
 	}
@@ -323,6 +328,9 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 			return nil, nil
 		}
 		return &InputValue{Name: in.Name, References: []Reference{ParseReference(in.Default)}, Default: true}, nil
+	}
+	if slices.ContainsFunc(given, func(r Reference) bool { return in.IsText(r) != in.IsText(given[0]) }) {
+		return nil, []Problem{{Name: in.Name, Why: "takes files or text, but not both"}}
 	}
 	if !in.allowsReferences(given) {
 		return nil, []Problem{{Name: in.Name, Why: fmt.Sprintf("given %d times; allowed: %s", len(given), in.Multiplicity)}}
@@ -370,6 +378,9 @@ func (in *Input) referenceProblem(r Reference) string {
 			return err.Error()
 		}
 	case FromID:
+		if in.AsText { // Check checks it
+			return ""
+		}
 		if usertext.Trim(r.Ref) == "" {
 			return "must be an identifier, and is blank"
 		}

@@ -63,6 +63,7 @@ type Definition struct {
 	Inputs      []Input       `toml:"-" json:"inputs"`
 	Run         Run           `toml:"-" json:"run"`
 	Outputs     []Output      `toml:"output" json:"outputs"`
+	Opus        *Opus         `toml:"opus" json:"opus,omitempty"`
 
 	// FilePatterns are the entries of "files" that are folders or patterns.
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`
@@ -141,6 +142,7 @@ type Parameter struct {
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	Required     bool         `toml:"-" json:"required"` // has no default and is not optional
 	Secret       bool         `toml:"secret" json:"secret,omitempty"`
+	Verbatim     bool         `toml:"verbatim" json:"verbatim,omitempty"` // numbers and booleans keep their spelling
 }
 
 // Option is one allowed value of a parameter, in canonical form.
@@ -165,8 +167,12 @@ type Input struct {
 	KeepEnding   bool         `toml:"keep_ending" json:"keep_ending,omitempty"`
 	File         string       `toml:"file" json:"file"` // path; ends in "/" for a folder in which files keep their names
 	From         []Source     `toml:"from" json:"from"`
-	URL          string       `toml:"url" json:"url,omitempty"` // template for source "id", with {ID}
+	URL          string       `toml:"url" json:"url,omitempty"`         // template for source "id", with {ID}
+	AsText       bool         `toml:"as_text" json:"as_text,omitempty"` // in place of URL: the code gets the id itself
 }
+
+// InWorkFolder reports whether the files of the input are in the working directory itself, with plain names.
+func (in *Input) InWorkFolder() bool { return in.File == "./" }
 
 // KeepsNames reports whether File is a folder, in which the files of the input are under their own names.
 func (in *Input) KeepsNames() bool { return strings.HasSuffix(in.File, "/") }
@@ -238,7 +244,7 @@ type Output struct {
 	Description  string       `toml:"description" json:"description,omitempty"`
 	Main         bool         `toml:"main" json:"main,omitempty"`
 	File         string       `toml:"file" json:"file,omitempty"`           // path, or pattern of path.Match
-	NameFrom     string       `toml:"name_from" json:"name_from,omitempty"` // parameter whose value is the path
+	NameFrom     string       `toml:"name_from" json:"name_from,omitempty"` // parameter or input that has the path
 	ContentType  string       `toml:"content_type" json:"content_type"`
 	TypeByEnding bool         `toml:"-" json:"type_by_ending,omitempty"` // ContentType is the default; see TypeOf
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`

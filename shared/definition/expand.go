@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -21,6 +22,25 @@ type ArgvContext struct {
 	Inputs    map[string][]string // input -> paths of its files, relative to the working directory
 	Resources Resources
 	Script    string // path of the script
+	Job       JobFacts
+}
+
+// JobFacts has the values of the placeholders {job.KEY}.
+type JobFacts struct {
+	ID, Label string
+	RunLimit  int64 // seconds
+}
+
+func (j JobFacts) lookup(key string) []string {
+	switch {
+	case key == "id":
+		return []string{j.ID}
+	case key == "run_limit":
+		return []string{strconv.FormatInt(j.RunLimit, 10)}
+	case j.Label != "":
+		return []string{j.Label}
+	}
+	return nil
 }
 
 // Argv returns the command that starts the code, with placeholders replaced by values.
@@ -56,7 +76,7 @@ func (d *Definition) Argv(ctx ArgvContext) ([]string, error) {
 }
 
 func (d *Definition) expandElement(ctx ArgvContext, e Element) ([]string, error) {
-	if values, _ := ctx.Values.Get(e.When); e.When != "" && !slices.Contains(values, "true") {
+	if values, _ := ctx.Values.Get(e.When); e.When != "" && !slices.ContainsFunc(values, isTrue) {
 		return nil, nil
 	}
 
@@ -109,7 +129,7 @@ func (d *Definition) looksLikeOption(p part, v string) bool {
 	if param := d.Parameter(p.text); p.kind == paramRef && param != nil {
 		return param.looksLikeOption(v)
 	}
-	return (p.kind == paramRef || p.kind == inputRef) && strings.HasPrefix(v, "-")
+	return (p.kind == paramRef || p.kind == inputRef || p == jobLabel) && strings.HasPrefix(v, "-")
 }
 
 // isSplit reports whether a placeholder is an array that becomes one argument for each element.
@@ -130,12 +150,15 @@ func (d *Definition) lookup(ctx ArgvContext, p part) []string {
 		return []string{ctx.Resources.text(p.text)}
 	case scriptRef:
 		return []string{ctx.Script}
+	case jobRef:
+		return ctx.Job.lookup(p.text)
 	}
 	return []string{p.text}
 }
 
 // Translate converts a text of the definition for another system. field converts the placeholder of a parameter or
-// input, which may have many values. fixed converts the rest, with the defaults of resources.
+// input, which may have many values, and that of the job, by a name such as "job.id". fixed converts the rest, with the
+// defaults of resources.
 func (d *Definition) Translate(
 	text string, fixed func(string) string, field func(name string, many bool) string,
 ) string {
@@ -145,6 +168,8 @@ func (d *Definition) Translate(
 	for _, p := range parts {
 		if p.kind == paramRef || p.kind == inputRef {
 			out.WriteString(field(p.text, d.canHaveMany(p)))
+		} else if p.kind == jobRef {
+			out.WriteString(field(p.name(), false))
 		} else {
 			out.WriteString(fixed(d.lookup(ArgvContext{Resources: resources, Script: d.Run.Script}, p)[0]))
 		}
@@ -209,8 +234,7 @@ func (d *Definition) valuesJSON(values Values, secret bool) ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteByte('{')
 
-	for i := range d.Parameters {
-		p := &d.Parameters[i]
+	for _, p := range d.valueParameters() {
 		if p.Secret != secret {
 			continue
 		}
@@ -235,7 +259,7 @@ func (p *Parameter) jsonValue(list []string, set bool) any {
 	}
 	all := make([]any, len(list))
 	for i, s := range list {
-		all[i] = p.jsonElement(s)
+		all[i] = p.jsonElement(p.Standard(s))
 	}
 	if p.Multiplicity.Many() {
 		return all

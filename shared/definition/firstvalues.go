@@ -43,7 +43,7 @@ func (p *Parameter) keepExponents(typed, v string) string {
 func (p *Parameter) InFirstSpelling(values []string) []string {
 	values = slices.Clone(values)
 	for i, v := range values {
-		if first := p.firstSpelling(v); p.same(first, v) {
+		if first := p.firstSpelling(v); p.same(first, v) && !p.Verbatim {
 			values[i] = first
 		}
 	}
@@ -52,7 +52,7 @@ func (p *Parameter) InFirstSpelling(values []string) []string {
 
 // InStandardSpelling returns checked values without the exponents that only the first spelling has.
 func (p *Parameter) InStandardSpelling(values []string) []string {
-	if !p.Type.isReal() {
+	if !p.Type.isReal() || p.Verbatim {
 		return values
 	}
 	values = slices.Clone(values)
@@ -89,7 +89,7 @@ func (d *Definition) WithFirstSpelling() *Definition {
 func (d *Definition) ValuesLevel(values Values) int {
 	hasYAML := slices.ContainsFunc(d.Config, func(c ConfigFile) bool { return c.Style == YAML })
 	for v := range values.All() {
-		p := d.Parameter(v.Name)
+		p := d.ParameterOfValue(v.Name)
 		for _, text := range v.Values {
 			first := p.firstSpelling(text)
 			switch {

@@ -19,13 +19,18 @@ const (
 	LevelReturns = 4
 	// LevelNetwork gives "network = false" its effect.
 	LevelNetwork = 5
+	// LevelImports adds what imported codes need; see needsImports.
+	LevelImports = 6
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelNetwork
+	KnownLevel = LevelImports
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.needsImports() {
+		return LevelImports
+	}
 	if d.CutsNetwork() {
 		return LevelNetwork
 	}
@@ -41,6 +46,19 @@ func (d *Definition) Level() int {
 		return LevelFolders
 	}
 	return LevelFirst
+}
+
+// needsImports reports whether the definition has a key or a form of LevelImports.
+func (d *Definition) needsImports() bool {
+	return d.Opus != nil ||
+		slices.ContainsFunc(d.Parameters, func(p Parameter) bool { return p.Verbatim }) ||
+		slices.ContainsFunc(d.Inputs, func(in Input) bool {
+			return in.AsText || in.InWorkFolder() || strings.Count(in.URL, "{ID}") > 1
+		}) ||
+		slices.ContainsFunc(d.Outputs, func(o Output) bool {
+			return o.NameFrom != "" && (o.IsCollection() || d.Input(o.NameFrom) != nil)
+		}) ||
+		slices.ContainsFunc(d.Run.Command, func(e Element) bool { return slices.ContainsFunc(e.List, hasJobPlaceholder) })
 }
 
 // setsOnceReserved reports whether the definition sets a variable that programs of LevelFirst refuse.

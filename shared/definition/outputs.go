@@ -20,6 +20,8 @@ type WorkFolder struct {
 	Paths   []string          // absolute paths at which the code saw it, for the targets of links
 	Inputs  map[string]bool   // has the paths of all inputs and of their content; nil if they are not known
 	Endings map[string]string // the path of each input that keeps its ending
+
+	Placed map[string][]string // the paths of the files of each input from which an output has its name
 }
 
 // Match has what was found for one output.
@@ -59,15 +61,15 @@ func (d *Definition) MatchOutputs(work WorkFolder, values Values) ([]Match, erro
 	for _, exact := range []bool{true, false} { // exact paths first
 		for i := range d.Outputs {
 			o := &d.Outputs[i]
-			pattern, set := outputPattern(o, values)
-			if isPattern(o.File) == exact {
+			patterns, isGlob := outputPatterns(o, work, values)
+			if isGlob == exact {
 				continue
 			}
 			matches[i].Output = o.Name
-			if !set {
+			if len(patterns) == 0 {
 				continue
 			}
-			errs = append(errs, m.match(o, pattern, &matches[i]))
+			errs = append(errs, m.match(o, patterns, isGlob, &matches[i]))
 			if m.isFull() {
 				return matches, errors.Join(append(errs, fmt.Errorf("%w: more than %d", ErrTooManyOutputs, MaxOutputFiles))...)
 			}
@@ -76,17 +78,25 @@ func (d *Definition) MatchOutputs(work WorkFolder, values Values) ([]Match, erro
 	return matches, errors.Join(append(errs, m.err)...)
 }
 
-// outputPattern returns the path or pattern of an output. set is false if the path is the value of a parameter that is
-// unset.
-func outputPattern(o *Output, values Values) (pattern string, set bool) {
+// outputPatterns returns the paths of an output, or its pattern. There are none if they come from a parameter or input
+// that is unset.
+func outputPatterns(o *Output, work WorkFolder, values Values) (patterns []string, isGlob bool) {
 	if o.NameFrom == "" {
-		return o.File, true
+		return []string{o.File}, isPattern(o.File)
+	}
+	if placed := work.Placed[o.NameFrom]; len(placed) > 0 {
+		return slices.DeleteFunc(slices.Clone(placed), func(p string) bool { return !fs.ValidPath(p) }), false
 	}
 	list, _ := values.Get(o.NameFrom)
 	if len(list) != 1 || pathProblem(list[0]) != "" {
-		return "", false
+		return nil, false
 	}
-	return list[0], true
+	return list, o.IsCollection() && isPattern(list[0])
+}
+
+// canHaveName reports whether a value can be the path of the output, or the pattern of a collection.
+func (o *Output) canHaveName(v string) bool {
+	return patternProblem(v) == "" && (o.IsCollection() || !isPattern(v))
 }
 
 // matcher finds the files of one output after the other.
@@ -121,8 +131,12 @@ func newMatcher(d *Definition, work WorkFolder) *matcher {
 
 func (m *matcher) isFull() bool { return m.files > MaxOutputFiles || m.folders > MaxOutputFiles }
 
-func (m *matcher) match(o *Output, pattern string, found *Match) error {
-	candidates := m.glob(pattern, isPattern(o.File))
+func (m *matcher) match(o *Output, patterns []string, isGlob bool, found *Match) error {
+	var candidates []candidate
+	for _, pattern := range patterns {
+		candidates = append(candidates, m.glob(pattern, isGlob)...)
+	}
+	pattern := strings.Join(patterns, " ")
 	var items []string
 	whole := "" // the last folder that was taken
 	for _, c := range candidates {

@@ -315,6 +315,9 @@ func (l *lint) convertParameter(path string, doc *parameterTOML) Parameter {
 			continue
 		}
 		text, err := l.scalarText(key+".value", p.Type, o.Value)
+		if s, ok := o.Value.(string); ok && p.Verbatim {
+			text, err = s, nil
+		}
 		if err != nil {
 			l.add(key+".value", "%v", err)
 		}
@@ -343,7 +346,7 @@ func (l *lint) convertDefault(path string, p *Parameter, v any) []string {
 			key = fmt.Sprintf("%s[%d]", path, i)
 		}
 		text, err := l.scalarText(key, p.Type, element)
-		if s, ok := element.(string); ok && p.isArray() {
+		if s, ok := element.(string); ok && (p.isArray() || p.Verbatim) {
 			text, err = s, nil
 		}
 		if err != nil {

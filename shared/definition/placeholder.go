@@ -3,6 +3,7 @@ package definition
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,7 @@ const (
 	inputRef
 	resourceRef
 	scriptRef
+	jobRef
 )
 
 // part is a piece of literal text, or one placeholder.
@@ -24,7 +26,7 @@ type part struct {
 }
 
 var placeholderPattern = regexp.MustCompile(
-	`^\{(?:(param|input)\.([A-Za-z][A-Za-z0-9_]*)|resource\.([a-z]+)|(script))\}`)
+	`^\{(?:(param|input)\.([A-Za-z][A-Za-z0-9_]*)|resource\.([a-z]+)|(script)|job\.(id|label|run_limit))\}`)
 
 // parseParts splits a text at its placeholders. "{{" is a literal brace. A brace that is not followed by a letter is
 // also literal, so that JSON and most other texts need no escapes.
@@ -52,7 +54,8 @@ func parseParts(s string) ([]part, error) {
 		m := placeholderPattern.FindStringSubmatch(s[i:])
 		if m == nil {
 			return nil, fmt.Errorf("%q is not a placeholder; "+
-				"supported: {param.NAME}, {input.NAME}, {resource.KEY}, {script}; for a literal brace, write {{",
+				"supported: {param.NAME}, {input.NAME}, {resource.KEY}, {job.id}, {job.label}, {job.run_limit}, {script}; "+
+				"for a literal brace, write {{",
 				clip(cutAfter(s[i:], '}')))
 		}
 		flush()
@@ -72,8 +75,21 @@ func newPlaceholder(m []string) part {
 		return part{inputRef, m[2]}
 	case m[3] != "":
 		return part{resourceRef, m[3]}
+	case m[5] != "":
+		return part{jobRef, m[5]}
 	}
 	return part{kind: scriptRef}
+}
+
+// jobLabel is the only placeholder of the job that has a user's text.
+var jobLabel = part{jobRef, "label"}
+
+func hasJobPlaceholder(s string) bool {
+	if !strings.Contains(s, "{job.") {
+		return false
+	}
+	parts, _ := parseParts(s)
+	return slices.ContainsFunc(parts, func(p part) bool { return p.kind == jobRef })
 }
 
 func isLetter(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' }

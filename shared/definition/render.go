@@ -50,12 +50,18 @@ func (d *Definition) RenderConfig(c ConfigFile, template []byte, ctx ArgvContext
 // renderPart returns the text for one placeholder.
 func (d *Definition) renderPart(style Style, ctx ArgvContext, p part) (string, error) {
 	values := d.lookup(ctx, p)
-	t, many := String, d.canHaveMany(p)
+	t, many, asSent := String, d.canHaveMany(p), false
 	if p.kind == resourceRef {
 		t = Long
 	}
 	if param := d.Parameter(p.text); p.kind == paramRef && param != nil {
-		t = param.Type
+		t, asSent = param.Type, param.Verbatim && (style == Plain || style == INI)
+		if param.Verbatim && !asSent {
+			values = slices.Clone(values)
+			for i, v := range values {
+				values[i] = param.Standard(v)
+			}
+		}
 		if param.isArray() && !many { // write the elements of an array like several values
 			many = true
 			values = strings.Fields(strings.Join(values, " "))
@@ -64,7 +70,7 @@ func (d *Definition) renderPart(style Style, ctx ArgvContext, p part) (string, e
 
 	words := make([]string, len(values))
 	for i, v := range values {
-		if t.isReal() && (d.Format >= 2 || style != Plain && style != INI) {
+		if t.isReal() && !asSent && (d.Format >= 2 || style != Plain && style != INI) {
 			v = style.spellReals(v, d.Format)
 		}
 		word, err := style.quote(t, v)
@@ -181,7 +187,10 @@ func (l *lint) checkTemplate(key string, d *Definition, c ConfigFile, text []byt
 			l.add(key, "%s: %s", c.Template, problem)
 			continue
 		}
-		param := d.Parameter(p.text)
+		if p.kind == jobRef {
+			l.add(key, "%s: {%s} is only supported in run.command", c.Template, p.name())
+		}
+		param := d.ParameterOfValue(p.text)
 		if p.kind == paramRef && param.Type.Textual() && len(param.Options) == 0 && param.Pattern == "" &&
 			(d.Format < 2 || xtypes[param.XType].parse == nil) {
 			l.add(key, "%s: {%s} is free text; configuration files support only text with options or a pattern",

@@ -15,7 +15,7 @@ func (in *Input) Takes(source Source) bool { return slices.Contains(in.From, sou
 // of the path, or one value of the query.
 func (in *Input) URLOf(id string) string {
 	encoded := strings.ReplaceAll(url.QueryEscape(usertext.Trim(id)), "+", "%20")
-	return strings.Replace(in.URL, "{ID}", encoded, 1)
+	return strings.ReplaceAll(in.URL, "{ID}", encoded)
 }
 
 // IsMeantFor reports whether the input declares a media type, or none. Parameters such as charset do not count.

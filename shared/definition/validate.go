@@ -64,6 +64,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkOutputs(d)
 	l.checkPathConflicts(d)
 	l.checkSpellings(d)
+	l.checkOpus(d)
 }
 
 func (l *lint) checkIdentity(d *Definition) {
@@ -261,6 +262,14 @@ func (l *lint) checkOutput(path string, d *Definition, o *Output) {
 }
 
 func (l *lint) checkNameFrom(path string, d *Definition, o *Output) {
+	if in := d.Input(o.NameFrom); in != nil && in.Name == o.NameFrom {
+		if d.Format < 2 || !in.Writable {
+			l.add(path, "input %s must have writable = true, and the definition format = 2", in.Name)
+		} else if in.Multiplicity.Many() && !o.IsCollection() {
+			l.add(path, "input %s can have several files, so multiplicity must allow several too", in.Name)
+		}
+		return
+	}
 	p := d.Parameter(o.NameFrom)
 	switch {
 	case p == nil || p.Name != o.NameFrom:
@@ -272,7 +281,7 @@ func (l *lint) checkNameFrom(path string, d *Definition, o *Output) {
 	case o.Multiplicity.Min > 0:
 		l.add(path, "parameter %s can be unset, so multiplicity must be 0..1", p.Name)
 	}
-	if o.Multiplicity.Many() {
+	if o.Multiplicity.Many() && d.Format < 2 {
 		l.add(path, "names one file, so multiplicity must be 1 or 0..1")
 	}
 }

@@ -17,7 +17,7 @@ func (l *lint) checkFieldNames(d *Definition) {
 		switch {
 		case !ids.ValidField(name):
 			l.add(path, "must be a letter followed by letters, digits or _, at most 64 characters")
-		case isReservedField(name):
+		case IsReservedField(name):
 			l.add(path, "%q is reserved; reserved names (in upper or lower case): %s, %s*",
 				name, strings.Join(reservedFields, ", "), ResourcePrefix)
 		case seen[lower]:
@@ -37,7 +37,8 @@ func (l *lint) checkFieldNames(d *Definition) {
 	l.checkLength("input", len(d.Inputs))
 }
 
-func isReservedField(name string) bool {
+// IsReservedField reports whether parameters and inputs must not have a name.
+func IsReservedField(name string) bool {
 	return slices.Contains(reservedFields, strings.ToUpper(name)) ||
 		strings.HasPrefix(strings.ToLower(name), ResourcePrefix)
 }
@@ -55,6 +56,10 @@ func (l *lint) checkParameter(path string, p *Parameter, format int) {
 	}
 	if p.Split && !p.isArray() {
 		l.add(path+".split", "needs an array of numbers or booleans: set type and arraysize")
+	}
+	if p.Verbatim && (format < 2 || p.Type.Textual()) {
+		l.add(path+".verbatim", "needs format = 2, and a type of numbers or booleans")
+		return
 	}
 	if l.checkArrayType(path, p) {
 		l.checkConstraints(path, p, format)
@@ -186,6 +191,10 @@ func (l *lint) checkInput(path string, in *Input, format int) {
 	}
 	dir, isDir := strings.CutSuffix(in.File, "/")
 	switch problem := pathProblem(dir); {
+	case in.InWorkFolder():
+		if format < 2 || !in.Writable {
+			l.add(path+".file", "the working folder itself needs format = 2 and writable = true")
+		}
 	case problem != "":
 		l.add(path+".file", "%s", problem)
 	case in.Multiplicity.Many() && !isDir:
@@ -201,10 +210,13 @@ func (l *lint) checkInput(path string, in *Input, format int) {
 	case in.KeepEnding && in.Unpack:
 		l.add(path+".keep_ending", "must not be combined with unpack, which gives the code a folder")
 	}
-	l.checkSources(path, in)
+	if in.AsText && (format < 2 || !in.Takes(FromID) || in.URL != "") {
+		l.add(path+".as_text", "needs format = 2 and id in from, and must not be combined with url")
+	}
+	l.checkSources(path, in, format)
 }
 
-func (l *lint) checkSources(path string, in *Input) {
+func (l *lint) checkSources(path string, in *Input, format int) {
 	if len(in.From) == 0 {
 		l.add(path+".from", "must contain at least one of %s", strings.Join(texts(Sources), ", "))
 	}
@@ -213,16 +225,16 @@ func (l *lint) checkSources(path string, in *Input) {
 		l.checkEnum(fmt.Sprintf("%s.from[%d]", path, i), string(s), texts(Sources))
 	}
 
-	byID := in.Takes(FromID)
+	byID, places := in.Takes(FromID), strings.Count(in.URL, "{ID}")
 	switch {
-	case byID && in.URL == "":
+	case byID && in.URL == "" && !in.AsText:
 		l.add(path+".url", "must be set when from contains id: a URL with {ID}")
 	case !byID && in.URL != "":
 		l.add(path+".url", "is only supported when from contains id")
-	case in.URL != "" && strings.Count(in.URL, "{ID}") != 1:
+	case in.URL != "" && (places == 0 || places > 1 && format < 2):
 		l.add(path+".url", "must contain {ID} once")
 	case in.URL != "":
-		l.checkLink(path+".url", strings.Replace(in.URL, "{ID}", "x", 1))
+		l.checkLink(path+".url", in.URLOf("x"))
 	}
 
 	if in.MaxSize > 1024*config.TiB {

@@ -176,7 +176,8 @@ func (l *lint) checkRun(d *Definition) {
 // isProgram reports whether the first element of a command is a program that the user of a job cannot change.
 func isProgram(e Element) bool {
 	return !e.IsList && e.List[0] != "" &&
-		!strings.Contains(e.List[0], "{param.") && !strings.Contains(e.List[0], "{input.")
+		!strings.Contains(e.List[0], "{param.") && !strings.Contains(e.List[0], "{input.") &&
+		!hasJobPlaceholder(e.List[0])
 }
 
 func usesScript(command []Element) bool {
@@ -199,6 +200,9 @@ func (l *lint) checkElement(key string, d *Definition, e Element) {
 			at = fmt.Sprintf("%s[%d]", key, i)
 		}
 		l.checkNoNUL(at, s)
+		if d.Format < 2 && hasJobPlaceholder(s) {
+			l.add(at, "{job.…} needs format = 2")
+		}
 		if len(s) > MaxArgument {
 			l.add(at, "must not be longer than %d bytes", MaxArgument)
 		}
@@ -245,7 +249,7 @@ func (l *lint) parsePlaceholders(key string, d *Definition, s string) []part {
 func (d *Definition) placeholderProblem(p part) string {
 	switch p.kind {
 	case paramRef:
-		param := d.Parameter(p.text)
+		param := d.ParameterOfValue(p.text)
 		if param == nil || param.Name != p.text {
 			return fmt.Sprintf("{%s}: unknown parameter; available: %s", p.name(), joinNames(parameterNames(d)))
 		}
@@ -277,6 +281,8 @@ func (p part) name() string {
 		return "input." + p.text
 	case resourceRef:
 		return "resource." + p.text
+	case jobRef:
+		return "job." + p.text
 	}
 	return "script"
 }
@@ -308,6 +314,9 @@ func (l *lint) checkVariable(key string, d *Definition, name, value string) {
 		l.warnings = append(l.warnings, fmt.Sprintf("%s: %s is not expanded; set such a variable in a script", key, part))
 	}
 	for _, p := range l.parsePlaceholders(key, d, value) {
+		if p.kind == jobRef {
+			l.add(key, "{%s} is only supported in run.command", p.name())
+		}
 		if p.kind == paramRef || d.canHaveMany(p) {
 			l.add(key, "{%s}: users must not set environment variables; "+
 				"use an argument, a configuration file or $CONSORT_PARAMS", p.name())

@@ -114,7 +114,9 @@ func (p *Parameter) check(format int, s string) (string, error) {
 		if format < 2 {
 			return p.keepExponents(s, v), nil
 		}
-		if err = p.checkXType(v); err == nil {
+		if err = p.checkXType(v); err == nil && p.Verbatim {
+			return p.asSent(s, v), nil
+		} else if err == nil {
 			return v, nil
 		}
 	}
@@ -129,6 +131,9 @@ func (p *Parameter) check(format int, s string) (string, error) {
 func (p *Parameter) checkStored(s string) (string, error) {
 	if p.Type.Textual() {
 		return s, p.checkStoredText(s)
+	}
+	if p.Verbatim {
+		return p.check(Format, s)
 	}
 	v, err := p.check(1, s)
 	if err == nil && p.Type.isReal() && storedNumbers.MatchString(s) {
@@ -304,7 +309,7 @@ func compareNumbers(a, b string) int { return numbersOf(a)[0].Compare(numbersOf(
 
 // same reports whether two checked values are the same, whatever their spelling.
 func (p *Parameter) same(a, b string) bool {
-	return a == b || p.Type.isReal() && slices.Equal(numbersOf(a), numbersOf(b))
+	return a == b || p.Verbatim && p.Standard(a) == p.Standard(b) || p.Type.isReal() && slices.Equal(numbersOf(a), numbersOf(b))
 }
 
 // Same reports whether two lists of checked values are the same, whatever their spelling.
@@ -316,7 +321,7 @@ func (p *Parameter) chooseOption(v string) (string, error) {
 		return v, nil
 	}
 	for _, o := range p.Options {
-		if p.Type.isReal() && p.firstSpelling(o.Value) == p.firstSpelling(v) {
+		if p.Type.isReal() && p.firstSpelling(o.Value) == p.firstSpelling(v) || p.Verbatim && p.same(o.Value, v) {
 			return o.Value, nil
 		}
 	}

@@ -1,9 +1,13 @@
 package opus
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/xml"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +16,12 @@ import (
 	"consort/shared/definition"
 )
 
-// Export converts a definition into a job description.
+// Export converts a definition into a job description. An imported one has its old names. As long as nothing was
+// edited, it is the description that was imported.
 func Export(b *definition.Bundle) ([]byte, Report, error) {
+	if isAsImported(b) {
+		return exportOriginal(b)
+	}
 	var report Report
 	if err := report.addLostKeys(b); err != nil {
 		return nil, nil, err
@@ -25,7 +33,7 @@ func Export(b *definition.Bundle) ([]byte, Report, error) {
 		return nil, nil, err
 	}
 	job := group{
-		Name: d.Name, Type: "meta", UType: descriptionType, Description: cmp.Or(d.Description, d.Title),
+		Name: namesOf(d).Name, Type: "meta", UType: descriptionType, Description: cmp.Or(d.Description, d.Title),
 		Params: append(head, textParam("script", script, "")),
 		Groups: []group{exportParameters(d, &report), exportInputs(d), exportOutputs(d)},
 	}
@@ -33,6 +41,31 @@ func Export(b *definition.Bundle) ([]byte, Report, error) {
 		Namespace: "http://www.ivoa.net/xml/VOTable/v1.3", Version: "1.3", Resources: []group{job},
 	}, "", "  ")
 	return append(text, '\n'), report, err // OPUS cannot read a file that declares its encoding
+}
+
+func isAsImported(b *definition.Bundle) bool {
+	original := b.File(DescriptionFile)
+	if b.Definition.Opus == nil || original == nil || original.Size > MaxDescription {
+		return false
+	}
+	text, files := b.File(definition.MainFile).Data, b.ByPath()
+	lastLine := bytes.LastIndexByte(bytes.TrimSuffix(text, []byte("\n")), '\n') + 1
+	maps.Copy(files, definition.NewFiles(map[string][]byte{definition.MainFile: text[:lastLine]}))
+	return string(text[lastLine:]) == checksumLine(files)
+}
+
+func exportOriginal(b *definition.Bundle) (text []byte, report Report, err error) {
+	if text, err = b.File(DescriptionFile).Bytes(); err != nil {
+		return nil, nil, err
+	}
+	job, err := readJob(text)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", DescriptionFile, err)
+	}
+	if sum := sha256.Sum256([]byte(withoutCR(job.param("script").Value))); hex.EncodeToString(sum[:]) != b.File(ScriptFile).SHA256 {
+		report.add("this is the description that was imported; its script differs from %s, which runs", ScriptFile)
+	}
+	return text, report, nil
 }
 
 func textParam(name, text, utype string) param {
@@ -61,18 +94,18 @@ func headParams(d *definition.Definition, report *Report) []param {
 }
 
 func exportParameters(d *definition.Definition, report *Report) group {
-	g := group{Name: "InputParams"}
+	g := group{Name: parametersGroup}
 	for _, p := range d.Parameters {
 		if p.Secret {
 			report.add("parameter %s is left out: OPUS would not keep it secret", p.Name)
 			continue
 		}
-		out := textParam(p.Name, strings.Join(p.Default, " "), p.UType)
+		out := textParam(OldField(d, p.Name), strings.Join(p.Default, " "), p.UType)
 		out.XType, out.Unit, out.UCD, out.Description = p.XType, p.Unit, p.UCD, cmp.Or(p.Description, p.Title)
 		if !p.Type.Textual() {
 			out.Datatype, out.ArraySize = string(p.Type), p.ArraySize
 		}
-		if !p.Required {
+		if !p.Required && p.Group != "required" {
 			out.Type = optional
 		}
 		if p.Min != "" || p.Max != "" || len(p.Options) > 0 {
@@ -94,15 +127,22 @@ func valueOrNil(text string) *value {
 }
 
 func exportInputs(d *definition.Definition) group {
-	g := group{Name: "Used"}
+	g := group{Name: usedGroup}
 	for _, in := range d.Inputs {
+		usual, url := cmp.Or(in.Default, in.File), cmp.Or(strings.ReplaceAll(in.URL, "{ID}", "$ID"), uploadURL)
+		if in.InWorkFolder() || in.AsText {
+			usual = in.Default
+		}
+		if in.AsText {
+			url = ""
+		}
 		g.Groups = append(g.Groups, group{
-			Name: in.Name, UType: "voprov:UsedDescription", Description: cmp.Or(in.Description, in.Title),
+			Name: OldField(d, in.Name), UType: "voprov:UsedDescription", Description: cmp.Or(in.Description, in.Title),
 			Params: []param{
 				textParam("multiplicity", in.Multiplicity.String(), "voprov:UsedDescription.multiplicity"),
-				textParam("default", cmp.Or(in.Default, in.File), "voprov:Entity.id"),
+				textParam("default", usual, "voprov:Entity.id"),
 				textParam("content_type", strings.Join(in.ContentType, ", "), "voprov:EntityDescription.content_type"),
-				textParam("url", cmp.Or(strings.Replace(in.URL, "{ID}", "$ID", 1), uploadURL), "voprov:EntityDescription.url"),
+				textParam("url", url, "voprov:EntityDescription.url"),
 			},
 		})
 	}
@@ -111,14 +151,15 @@ func exportInputs(d *definition.Definition) group {
 
 // exportOutputs puts the main output first. In OPUS, a result has the name of the parameter that names its file.
 func exportOutputs(d *definition.Definition) group {
-	g := group{Name: "Generated"}
+	g := group{Name: generatedGroup}
 	for _, o := range d.Outputs {
 		at := len(g.Groups)
 		if o.Main {
 			at = 0
 		}
 		g.Groups = slices.Insert(g.Groups, at, group{
-			Name: cmp.Or(o.NameFrom, o.Name), UType: "voprov:WasGeneratedBy", Description: cmp.Or(o.Description, o.Title),
+			Name: cmp.Or(OldField(d, o.NameFrom), OldResult(d, o.Name)), UType: "voprov:WasGeneratedBy",
+			Description: cmp.Or(o.Description, o.Title),
 			Params: []param{
 				textParam("multiplicity", o.Multiplicity.String(), "voprov:WasGeneratedByDescription.multiplicity"),
 				textParam("default", o.File, "voprov:Entity.id"),

@@ -2,315 +2,229 @@ package opus
 
 import (
 	"cmp"
-	"errors"
+	"crypto/sha256"
 	"fmt"
-	"io"
-	"math"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	typed "consort/shared/value"
-	"consort/shared/xmltext"
 )
 
-// Limits of an import.
-const (
-	maxDocument = 1 << 20 // bytes
-	maxFields   = 1000    // parameters, inputs or results
-	maxRepairs  = 8       // rounds in which keys are left out; one can make another key invalid
-)
+// maxRepairs limits the rounds in which keys are left out; one can make another key invalid.
+const maxRepairs = 8
+
+// Options are what an import knows besides the job description. All may be zero.
+type Options struct {
+	OldName string // of the code in OPUS; empty: the one in the description
+	Script  []byte // the file that OPUS runs; nil: the script in the description
+
+	Name, Version string // of the definition; empty: DefinitionName, and the version in the description
+	NoAlias       bool   // the old name does not become an alias
+
+	DefaultDuration, MaxDuration time.Duration // EXECUTION_DURATION_DEF and EXECUTION_DURATION_MAX
+	Memory                       config.Size
+	Nodes, Cores                 int
+}
+
+// Code is an imported code.
+type Code struct {
+	Files  map[string][]byte
+	Bundle *definition.Bundle // nil if the files have errors
+	Report Report             // first the errors, then what changes a result or stops a job
+}
 
 // importer collects the tables of a definition.toml.
 type importer struct {
-	Report
-	top    *table
-	tables []*table
+	Options
+	job             group
+	fields, results map[string]string // new names by old ones
+	top             *table
+	tables          []*table
+	changes, others Report // what changes a result or stops a job, and the rest
 }
 
-// Import converts a job description into the files of a definition. The report also names errors that remain in them.
-func Import(r io.Reader) (map[string][]byte, Report, error) {
-	var doc votable
-	if err := xmltext.Unmarshal(r, maxDocument, &doc); err != nil {
-		return nil, nil, fmt.Errorf("read the job description, which must be a VOTable: %w", err)
+// Convert converts a job description into a definition. It fails only if the text is no job description.
+func Convert(description []byte, o Options) (*Code, error) {
+	job, err := readJob(description)
+	if err != nil {
+		return nil, err
 	}
-	if len(doc.Resources) != 1 || doc.Resources[0].UType != descriptionType {
-		return nil, nil, errors.New("this is no job description of OPUS: it needs one RESOURCE of utype " + descriptionType)
+	o.OldName = cmp.Or(o.OldName, job.Name)
+	script := withoutCR(job.param("script").Value)
+	if o.Script != nil {
+		script = withoutCR(string(o.Script))
 	}
 
-	job, m := doc.Resources[0], new(importer)
-	for _, g := range job.Groups {
-		if len(g.Params)+len(g.Groups) > maxFields {
-			return nil, nil, fmt.Errorf("the group %.60q has more than %d entries", g.Name, maxFields)
-		}
-	}
-	m.addHead(job)
-	m.addFields(job)
+	m := &importer{Options: o, job: job}
+	m.addHead()
+	m.addFields()
 	for range maxRepairs {
 		if !m.leaveOutInvalid() {
 			break
 		}
 	}
-	script := strings.ReplaceAll(job.param("script").Value, "\r\n", "\n")
 	m.checkScript(script)
 
-	files := map[string][]byte{definition.MainFile: m.source(), runnerFile: runner, scriptFile: []byte(script)}
-	_, err := definition.FromFiles(files)
+	c := &Code{Files: map[string][]byte{
+		definition.MainFile: m.source(), runnerFile: runner, ScriptFile: []byte(script), DescriptionFile: description,
+	}}
+	c.Files[definition.MainFile] = append(c.Files[definition.MainFile], checksumLine(definition.NewFiles(c.Files))...)
+	c.Bundle, err = definition.FromFiles(c.Files)
 	for _, e := range config.List(err) {
-		m.add("correct this by hand: %v", e)
+		c.Report.add("correct this by hand: %v", e)
 	}
-	return files, m.Report, nil
+	c.Report = slices.Concat(c.Report, m.changes, m.others)
+	return c, nil
 }
 
-var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+func withoutCR(script string) string { return strings.ReplaceAll(script, "\r", "") }
 
-func (m *importer) addHead(job group) {
-	name := strings.Trim(notInName.ReplaceAllString(strings.ToLower(job.Name), "-"), "-")
+// checksumLine returns the last line of an imported definition.toml, for the files without that line.
+func checksumLine(files map[string]definition.File) string {
+	sum := sha256.Sum256([]byte(files[definition.MainFile].SHA256 + files[ScriptFile].SHA256 + files[runnerFile].SHA256))
+	return fmt.Sprintf("checksum = \"%x\" # shows whether the code was edited after its import\n", sum[:8])
+}
+
+func (m *importer) addHead() {
+	job, name := m.job, cmp.Or(m.Name, DefinitionName(m.OldName))
 	t := newTable("", name)
 	m.top = t
-	if name != job.Name {
-		m.add("name: %q became %q; the old name is an alias", job.Name, name)
-		t.set("aliases", "["+quote(job.Name)+"]")
+	if !strings.EqualFold(name, m.OldName) && !m.NoAlias && definition.ValidAlias(m.OldName) {
+		t.set("aliases", "["+quote(m.OldName)+"]")
 	}
-	version := cmp.Or(job.param("version").Value, "1")
+	version := cmp.Or(m.Version, strings.TrimSpace(job.param("version").Value), "1")
 	if !ids.ValidVersion(version) {
-		m.add("version: %q became 1, because a version has one to three numbers", version)
+		m.others.add("version: %.60q became 1, because a version has one to three numbers", version)
 		version = "1"
 	}
 
 	t.setText("version", version)
-	t.setText("title", job.Name)
+	t.setText("title", m.OldName)
 	t.setText("description", job.Description)
-	t.setText("type", job.param("type").Value)
-	t.setText("subtype", job.param("subtype").Value)
-	t.setText("doc", job.param("doculink").Value)
-	t.set("files", "["+quoteAll([]string{runnerFile, scriptFile})+"]")
-	if seconds := job.param("executionDuration").Value; seconds != "" {
-		t.set("duration", "{ default = "+quote(seconds+"s")+" }")
+	kind, subtype := strings.TrimSpace(job.param("type").Value), job.param("subtype").Value
+	if i := slices.IndexFunc(definition.ActivityTypes, func(s string) bool { return strings.EqualFold(s, kind) }); i >= 0 {
+		t.setText("type", definition.ActivityTypes[i])
+	} else if kind != subtype {
+		subtype = kind + " " + subtype
 	}
+	t.setText("subtype", subtype)
+	t.setText("doc", job.param("doculink").Value)
+	t.set("files", "["+quoteAll([]string{runnerFile, ScriptFile, DescriptionFile})+"]")
+	m.addDuration()
+	m.addResources()
 	if contact := cmp.Or(job.param("contact_name").Value, job.param("contact_email").Value); contact != "" {
-		person := m.addTable("people", contact)
+		person := newTable("people", contact)
 		person.setText("email", job.param("contact_email").Value)
 		person.set("contact", "true")
+		m.tables = append(m.tables, person)
 	}
-	m.reportUnknown("job", job, "version", "type", "subtype", "doculink", "executionDuration", "contact_name",
-		"contact_email", "script", "InputParams", "Used", "Generated")
 }
 
-// reportUnknown reports the contents of a group that are not converted.
-func (m *importer) reportUnknown(where string, g group, known ...string) {
-	for _, p := range g.Params {
-		if p.Value != "" && !slices.Contains(known, p.Name) {
-			m.add("%s: %s = %.60q is left out: a definition has no such key", where, p.Name, p.Value)
+func (m *importer) addDuration() {
+	const day, usualInOPUS, longest = 24 * time.Hour, 120 * time.Second, 366 * 24 * time.Hour
+	usual := cmp.Or(m.DefaultDuration, usualInOPUS)
+	if text := cmp.Or(m.job.param("executionDuration").Value, m.job.param("executionduration").Value); text != "" {
+		if seconds, err := typed.ParseWhole(text, 32); err == nil && seconds >= 0 {
+			usual = time.Duration(seconds) * time.Second
+		} else {
+			m.changes.add("executionDuration %.60q is no number of seconds; jobs get a run limit of %s", text,
+				config.Duration(usual))
 		}
 	}
-	for _, inner := range g.Groups {
-		if !slices.Contains(known, inner.Name) {
-			m.add("%s: the group %q is left out", where, inner.Name)
-		}
+	most := min(cmp.Or(m.MaxDuration, max(day, usual)), longest)
+	if usual > most {
+		m.changes.add("executionDuration is above the maximum; jobs are stopped after %s", config.Duration(most))
 	}
-	for _, other := range g.Others {
-		m.add("%s: the element %s is left out", where, other.XMLName.Local)
-	}
+	m.top.set("duration", fmt.Sprintf(`{ default = "%s", max = "%s" }`,
+		config.Duration(min(cmp.Or(usual, most), most)), config.Duration(most)))
 }
 
-// shellNames are variables that change what bash does, or whose values it evaluates. Users must not set them.
-var shellNames = regexp.MustCompile(
-	`^(.*PATH|IFS|HOME|TMPDIR|ENV|PS4|S?RANDOM|SECONDS|OPTIND|HISTCMD|(BASH|LD_|LC_|CONSORT_).*)$`)
-
-func (m *importer) addTable(kind, name string) *table {
-	t := newTable(kind, name)
-	if shellNames.MatchString(name) {
-		m.add("%s %s is left out: a variable with this name would change how programs start", kind, name)
-	} else {
-		m.tables = append(m.tables, t)
+// addResources lets users choose as freely as in OPUS. The sites have their own limits.
+func (m *importer) addResources() {
+	const mostCount, mostMemory = 1024, 16 * config.TiB
+	count := func(n int) string {
+		return fmt.Sprintf("{ default = %d, min = 1, max = %d }", max(n, 1), max(n, mostCount))
 	}
-	return t
-}
-
-// addFields adds parameters, inputs and outputs. In OPUS, an input or a result can also be a parameter.
-func (m *importer) addFields(job group) {
-	parameters, used, generated := job.group("InputParams"), job.group("Used"), job.group("Generated")
-	for _, p := range parameters.Params {
-		switch {
-		case used.group(p.Name).Name != "":
-		case p.XType == fileType:
-			m.addInput(group{Name: p.Name}, p)
-		case generated.group(p.Name).Name != "":
-			m.addParameter(p).setText("pattern", `[A-Za-z0-9_][A-Za-z0-9_.+-]*`)
-		default:
-			m.addParameter(p)
-		}
-	}
-	for _, g := range used.Groups {
-		m.addInput(g, parameters.param(g.Name))
-	}
-	for _, g := range generated.Groups {
-		m.addOutput(g, parameters.param(g.Name).Name != "")
-	}
-}
-
-// types are the datatypes of VOTable that have another name in a definition.
-var types = map[string]string{"": "string", "char": "string", "short": "int", "unsignedByte": "int"}
-
-func (m *importer) addParameter(p param) *table {
-	t, kind := m.addTable("parameter", p.Name), cmp.Or(types[p.Datatype], p.Datatype)
-	t.args = []string{p.Name + "={param." + p.Name + "}"}
-	t.setText("type", kind)
-	if kind != "string" {
-		t.setText("arraysize", p.ArraySize)
-	}
-	if p.Value != "" {
-		t.set("default", literal(kind, p.Value))
-	}
-	if p.Type == optional {
-		t.set("required", "false")
-	}
-
-	limits := cmp.Or(p.Values, new(values))
-	if limits.Min != nil {
-		t.set("min", literal(kind, limits.Min.Text))
-	}
-	if limits.Max != nil {
-		t.set("max", literal(kind, limits.Max.Text))
-	}
-	var options []string
-	for _, o := range limits.Options {
-		options = append(options, "{ value = "+literal(kind, strings.TrimSpace(o.Text))+" }")
-	}
-	if options != nil {
-		t.set("options", "["+strings.Join(options, ", ")+"]")
-	}
-
-	t.setText("xtype", p.XType)
-	t.setText("unit", p.Unit)
-	t.setText("ucd", p.UCD)
-	t.setText("utype", p.UType)
-	t.setText("description", p.Description)
-	return t
-}
-
-// literal returns a value of a type in TOML. A wrong value becomes a string, which is left out later.
-func literal(kind, text string) string {
-	if kind == "string" {
-		return quote(text)
-	}
-	text = strings.TrimSpace(text)
-	if b, err := typed.ParseBoolean(text); err == nil && kind == "boolean" {
-		return strconv.FormatBool(b)
-	}
-	if n, err := typed.ParseWhole(text, 64); err == nil {
-		return strconv.FormatInt(n, 10)
-	}
-	n, err := typed.ParseNumber(text)
-	switch {
-	case err != nil || math.IsInf(n.Float(64), 0):
-		return quote(text)
-	case !strings.ContainsAny(n.String(), ".e"): // too long for an integer of TOML
-		return n.String() + ".0"
-	}
-	return n.String()
-}
-
-// addInput adds an input. p is the parameter with the same name, or empty.
-func (m *importer) addInput(g group, p param) {
-	t := m.addTable("input", g.Name)
-	t.args = []string{g.Name + "=", "{input." + g.Name + "}"}
-	t.setText("description", cmp.Or(g.Description, p.Description))
-	t.setText("multiplicity", g.param("multiplicity").Value)
-	if list := strings.Fields(strings.ReplaceAll(g.param("content_type").Value, ",", " ")); len(list) > 0 {
-		t.set("content_type", "["+quoteAll(list)+"]")
-	}
-	if p.Type == optional {
-		t.set("required", "false")
-	}
-
-	switch given, url := cmp.Or(g.param("default").Value, p.Value), g.param("url").Value; {
-	case definition.ParseReference(url).Kind == definition.FromURL && strings.Count(url, "$ID") == 1:
-		t.set("from", `["upload", "url", "job", "id"]`)
-		t.setText("url", strings.Replace(url, "$ID", "{ID}", 1))
-		t.setText("default", given)
-	case url != uploadURL && p.XType != fileType:
-		m.add("input %s: users must give a file or its whole URL, not an identifier (url %q, default %q)", g.Name, url, given)
-	case strings.ContainsAny(given, ":="):
-		t.setText("default", given)
-	default:
-		t.setText("file", given)
-	}
-	m.reportUnknown("input "+g.Name, g, "multiplicity", "content_type", "default", "url")
-}
-
-func (m *importer) addOutput(g group, isParameter bool) {
-	name, file := g.Name, cmp.Or(g.param("default").Value, g.Name)
-	if definition.IsReservedOutput(name) {
-		name = "out_" + name
-		m.add("output %s became %s, because its name is reserved", g.Name, name)
-	}
-	t := m.addTable("output", name)
-	if isParameter {
-		t.setText("name_from", g.Name)
-	} else {
-		t.setText("file", file)
-		t.args = []string{g.Name + "=" + strings.ReplaceAll(file, "{", "{{")}
-		if strings.ContainsAny(file, "*?[") {
-			t.setText("multiplicity", "*")
-		}
-	}
-	t.setText("multiplicity", g.param("multiplicity").Value)
-	if declared := g.param("content_type").Value; declared != definition.AnyType { // otherwise the ending decides
-		t.setText("content_type", declared)
-	}
-	t.setText("description", g.Description)
-	m.reportUnknown("output "+g.Name, g, "multiplicity", "content_type", "default")
-}
-
-// checkScript reports what an author must look at in the script.
-func (m *importer) checkScript(script string) {
-	if strings.TrimSpace(script) == "" {
-		m.add("the description has no script; write it into %s", scriptFile)
-	}
-	if strings.Contains(script, "#SBATCH") {
-		m.add("%s: #SBATCH has no effect; set resources in %s", scriptFile, definition.MainFile)
-	}
-	for _, t := range m.ofKind("parameter") {
-		if t.values["type"] == quote("string") && t.values["options"]+t.values["pattern"] == "" {
-			m.add(`parameter %[1]s can be any text: write "$%[1]s" with quotes in %s, or set a pattern`, t.name, scriptFile)
-		}
-	}
+	m.top.set("resources.nodes", count(m.Nodes))
+	m.top.set("resources.cores", count(m.Cores))
+	m.top.set("resources.memory", fmt.Sprintf(`{ default = "%s", min = "1 MiB", max = "%s" }`,
+		max(cmp.Or(m.Memory, config.GiB), config.MiB), max(m.Memory, mostMemory)))
 }
 
 func (m *importer) ofKind(kind string) []*table {
 	return slices.DeleteFunc(slices.Clone(m.tables), func(t *table) bool { return t.kind != kind })
 }
 
-// source returns the definition.toml. The first output is the main one.
+// jobVariables are the variables that the job itself sets, by their placeholders.
+var jobVariables = map[string]string{"job.id": "JOBID", "job.label": "runId", "job.run_limit": "executionDuration"}
+
+// source returns the definition.toml, without its checksum.
 func (m *importer) source() []byte {
-	if outputs := m.ofKind("output"); len(outputs) > 0 {
-		outputs[0].set("main", "true")
-	}
-	var out, args strings.Builder
+	var out strings.Builder
 	fmt.Fprintf(&out, "format = %d\n", definition.Format)
 	m.top.write(&out)
 	for _, t := range m.tables {
 		t.write(&out)
-		if t.args != nil {
-			fmt.Fprintf(&args, "  %s,\n", quoteAll(t.args))
+	}
+
+	var results []string
+	for _, t := range m.ofKind("output") {
+		if isVariable(t.old) {
+			results = append(results, t.old)
 		}
 	}
-	fmt.Fprintf(&out, "\n[run]\nscript = %q\ncommand = [\n  \"bash\", \"{script}\",\n%s]\n", runnerFile, &args)
+	fmt.Fprintf(&out, "\n[run]\nscript = %q\ncommand = [\n  \"bash\", \"{script}\",\n", runnerFile)
+	line := func(args ...string) { fmt.Fprintf(&out, "  %s,\n", quoteAll(args)) }
+	line("_opus_script="+literalText(m.OldName)+".sh", "_opus_results="+strings.Join(results, " "))
+	line("JOBID={job.id}", "runId=", "runId={job.label}", "executionDuration={job.run_limit}")
+	for _, t := range m.tables {
+		if t.args != nil && isVariable(t.old) {
+			line(t.args...)
+		}
+	}
+	out.WriteString("]\n")
+
+	fmt.Fprintf(&out, "\n[opus]\nname = %s\n", quote(m.OldName))
+	writeOldNames(&out, "fields", append(m.ofKind("parameter"), m.ofKind("input")...))
+	writeOldNames(&out, "results", m.ofKind("output"))
 	return []byte(out.String())
+}
+
+// literalText returns a text of a command in which nothing is a placeholder.
+func literalText(text string) string { return strings.ReplaceAll(text, "{", "{{") }
+
+func writeOldNames(out *strings.Builder, key string, tables []*table) {
+	var renamed []string
+	for _, t := range tables {
+		if t.old != "" && t.old != t.name {
+			renamed = append(renamed, t.name+" = "+quote(t.old))
+		}
+	}
+	if renamed != nil {
+		fmt.Fprintf(out, "%s = { %s }\n", key, strings.Join(renamed, ", "))
+	}
 }
 
 var keyPattern = regexp.MustCompile(`^(?:(parameter|input|output|people)\[(\d+)\]\.)?(\w+)`)
 
-// leaveOutInvalid removes the keys that a definition does not allow, because OPUS checks nothing. A table with an
-// invalid name is removed as a whole. It reports whether it has changed something.
+// Keys that an import may leave out. Errors in other keys remain for the author.
+var (
+	describingKeys = []string{"description", "subtype", "doc", "email", "unit", "ucd", "utype", "content_type"}
+	checkingKeys   = []string{"min", "max", "options", "arraysize", "xtype", "default"}
+)
+
+// leaveOutInvalid removes the keys that a definition does not allow, because OPUS checks nothing. It reports whether it
+// has changed something.
 func (m *importer) leaveOutInvalid() (changed bool) {
 	_, err := definition.Parse(definition.MainFile, m.source())
+	done := map[*table]bool{} // the other errors of a table may follow from its first
 	for _, e := range config.List(err) {
 		at, t, where := keyPattern.FindStringSubmatch(e.Key), m.top, "job"
 		if at == nil {
@@ -321,17 +235,24 @@ func (m *importer) leaveOutInvalid() (changed bool) {
 			where = t.kind + " " + t.name
 		}
 
-		switch key := at[3]; {
-		case t.values[key] == "", t == m.top && key == "name":
+		key, report := at[3], &m.others
+		switch {
+		case done[t] || t.values[key] == "":
 			continue
-		case key == "name":
-			m.add("%s is left out: %s", where, e.Problem)
-		default:
-			m.add("%s: %s = %.60s is left out: %s", where, key, t.values[key], e.Problem)
+		case slices.Contains(checkingKeys, key):
+			report, done[t] = &m.changes, true
+		case !slices.Contains(describingKeys, key):
+			continue
 		}
-		delete(t.values, at[3])
+		report.add("%s: %s = %.60s is left out: %s", where, key, t.values[key], e.Problem)
+		delete(t.values, key)
 		changed = true
 	}
-	m.tables = slices.DeleteFunc(m.tables, func(t *table) bool { return t.values["name"] == "" })
 	return changed
+}
+
+// variables returns the names of the variables that a script gets.
+func (m *importer) variables() []string {
+	return slices.Concat([]string{"wd", "jd", "rs"}, slices.Collect(maps.Values(jobVariables)),
+		slices.Collect(maps.Keys(m.fields)), slices.Collect(maps.Keys(m.results)))
 }

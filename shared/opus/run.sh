@@ -1,22 +1,64 @@
-# Runs script.sh as OPUS does: parameters, inputs and results are variables of the shell, and a failed command ends it.
-# Each argument is NAME=VALUE, or one more file for the variable before it.
-set -e
-for _argument; do
-	if [[ $_argument =~ ^[A-Za-z_][A-Za-z0-9_]*= ]]; then
-		_name=${_argument%%=*}
-		printf -v "$_name" %s "${_argument#*=}"
-		continue
+# Runs script.sh as OPUS does: in a login shell, with parameters, inputs and results as variables.
+# Each argument is NAME=VALUE, or a file. The files after a variable replace its value. No value is read as a command.
+
+if ! shopt -q login_shell; then
+	_opus_path=$PATH _opus_work=$PWD exec bash -l "$0" "$@"
+fi
+export -n _opus_path _opus_work
+cd "$_opus_work" || exit
+
+# The profile of a login shell may have replaced PATH, which had the software of the site.
+IFS=: read -ra _opus_folders <<<"$_opus_path"
+_opus_path=
+for _opus_folder in "${_opus_folders[@]}"; do
+	[[ :$PATH: == *:"$_opus_folder":* ]] || _opus_path+=$_opus_folder:
+done
+PATH=$_opus_path$PATH
+
+# The script begins in a folder with nothing but its inputs.
+_opus_own=$(mktemp -d) || exit
+wd=$PWD jd=$_opus_own/jobdata rs=$_opus_own/results
+mkdir "$jd" "$rs" && mv run.sh script.sh "$_opus_own" && rm -f opus_vot.xml || exit
+
+for _opus_argument; do
+	if [[ $_opus_argument == *=* ]]; then
+		_opus_name=${_opus_argument%%=*} _opus_files=
+		printf -v "$_opus_name" %s "${_opus_argument#*=}"
+		export -n "$_opus_name"
+	else
+		_opus_files+=${_opus_files:+ }$_opus_argument
+		printf -v "$_opus_name" %s "$_opus_files"
 	fi
-	# Scripts of OPUS use lists of files without quotes, so a name with blanks or the like gets a link with a plain name.
-	if [[ $_argument == *[^[:alnum:]./+=,@_-]* ]]; then
-		_link=${_argument##*/}
-		_link=.links/$((++_links))-${_link//[^[:alnum:].+=,@_-]/_}
-		mkdir -p .links
-		ln -sr -- "$_argument" "$_link"
-		echo "the script gets $_argument as $_link" >&2
-		_argument=$_link
-	fi
-	printf -v "$_name" %s "${!_name:+${!_name} }$_argument"
 done
 set --
-. ./script.sh
+
+_opus_patterns=
+for _opus_name in $_opus_results; do
+	_opus_patterns+=" ${!_opus_name}"
+done
+
+# OPUS takes the results from the folder in which the script ends.
+_opus_collect() (
+	set +efu
+	unset IFS
+	[[ . -ef $_opus_work ]] && return
+	for file in $_opus_patterns; do
+		if [[ -e $file && $file != /* && /$file/ != */../* && ! $file -ef $_opus_work/$file ]]; then
+			cp -RLf --parents -- "$file" "$_opus_work" || return
+		fi
+	done
+)
+
+# Scripts can call these two functions of OPUS.
+timestamp() { date +%FT%T; }
+error_handler() {
+	printf '%s\n' "${1:-Error in $_opus_script}" | tee "$CONSORT_ERROR_FILE" >&2
+	_opus_collect
+	exit 1
+}
+
+# Unlike "set -e", this does not apply within functions and subshells.
+trap 'error_handler "Error in $_opus_script running command: $BASH_COMMAND"' ERR
+. "$_opus_own/script.sh"
+trap - ERR
+_opus_collect

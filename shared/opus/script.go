@@ -2,7 +2,7 @@ package opus
 
 import (
 	"bytes"
-	"crypto/sha256"
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -19,12 +19,21 @@ const maxEmbedded = 256 << 10
 // maxImported is the size of the largest script that an imported definition gets back.
 const maxImported = 4 << 20
 
+// Script returns the script that OPUS would run for a definition.
+func Script(b *definition.Bundle) (string, error) { return exportScript(b, new(Report)) }
+
 // exportScript returns a bash script that does what the definition runs. OPUS has no other files, so the script writes
 // them. An imported definition gets its own script back.
 func exportScript(b *definition.Bundle, report *Report) (string, error) {
-	d, script := b.Definition, b.File(scriptFile)
-	if len(d.Files) == 2 && isRunner(b.File(runnerFile)) && script != nil && script.Size <= maxImported &&
-		!slices.ContainsFunc(d.Outputs, isRenamed) {
+	d, script := b.Definition, b.File(ScriptFile)
+	if script != nil && script.Size <= maxImported && d.Opus != nil {
+		for _, name := range d.Files {
+			if name != ScriptFile && name != runnerFile && name != DescriptionFile {
+				report.add("the file %s is left out: OPUS has only the script", name)
+			}
+		}
+	}
+	if script != nil && script.Size <= maxImported && (d.Opus != nil || isEarlyImport(b)) {
 		data, err := script.Bytes()
 		return string(data), err
 	}
@@ -36,6 +45,9 @@ func exportScript(b *definition.Bundle, report *Report) (string, error) {
 		}
 	}
 	for _, in := range d.Inputs {
+		if in.InWorkFolder() { // as in OPUS
+			continue
+		}
 		if in.Multiplicity.Many() {
 			report.add("input %s: the script does not put its files into %s", in.Name, in.File)
 			continue
@@ -50,11 +62,17 @@ func exportScript(b *definition.Bundle, report *Report) (string, error) {
 	return out.String(), nil
 }
 
-// firstRunner is the SHA-256 of the runner in definitions that the first release has imported.
-const firstRunner = "e5127cfc6ec730ce86503814fd7a5a80e01ff209cc36c2c7929537a774cd0f95"
+// earlyRunners are the SHA-256 of the runners that imports wrote before there was the table [opus].
+var earlyRunners = []string{
+	"e5127cfc6ec730ce86503814fd7a5a80e01ff209cc36c2c7929537a774cd0f95",
+	"02b314be20f39b2a1f24f4fa459acbb455c276b9728cd845b2f3aa6ae29640a2",
+}
 
-func isRunner(f *definition.File) bool {
-	return f != nil && (f.SHA256 == fmt.Sprintf("%x", sha256.Sum256(runner)) || f.SHA256 == firstRunner)
+// isEarlyImport reports whether a definition without [opus] was imported, and its script still fits its names.
+func isEarlyImport(b *definition.Bundle) bool {
+	d, f := b.Definition, b.File(runnerFile)
+	return len(d.Files) == 2 && f != nil && slices.Contains(earlyRunners, f.SHA256) &&
+		!slices.ContainsFunc(d.Outputs, isRenamed)
 }
 
 // isRenamed reports whether the import may have given an output another name than its variable has.
@@ -100,7 +118,7 @@ func writeCommand(out *strings.Builder, d *definition.Definition) {
 	for _, e := range command {
 		var words []string
 		if e.When != "" {
-			fmt.Fprintf(out, "[[ $%s != [tT1]* ]] || ", e.When)
+			fmt.Fprintf(out, "[[ ${%s,,} != @([ty1]*|on|.true.) ]] || ", e.When)
 		}
 		for _, text := range e.List {
 			word, variables := shellWord(d, text)
@@ -122,6 +140,7 @@ func writeCommand(out *strings.Builder, d *definition.Definition) {
 // shellWord converts a text with placeholders, and returns the variables that it uses.
 func shellWord(d *definition.Definition, text string) (word string, variables []string) {
 	word = d.Translate(text, shellQuote, func(name string, many bool) string {
+		name = cmp.Or(jobVariables[name], name)
 		variables = append(variables, name)
 		if many {
 			return "$" + name // OPUS has blanks between the values

@@ -11,6 +11,7 @@ import (
 type table struct {
 	kind   string // parameter, input, output or people; empty for the top level
 	name   string
+	old    string // the name in OPUS, which is that of the variable
 	keys   []string
 	values map[string]string // in the syntax of TOML
 	args   []string          // of the runner, which set its variable

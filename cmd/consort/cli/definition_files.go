@@ -181,22 +181,22 @@ func (a *App) printRaw(text string) error {
 func (a *App) importCommand() *cobra.Command {
 	return command("import FILE FOLDER", "Make a job definition from a job description of OPUS",
 		`Convert a job description of OPUS, a VOTable, into a job definition in a folder. What could not be converted is
-reported on standard error. Nothing is published.`,
+reported on standard error. Nothing is published. If errors remain in the files, the exit status is 1.
+
+For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one, because OPUS runs that file.`,
 		"  consort definition import ctbin_vot.xml ctbin",
 		argumentCount(2, 2), func(_ *cobra.Command, args []string) error {
-			f, err := os.Open(args[0])
+			code, err := opus.ConvertFile(args[0])
 			if err != nil {
 				return err
 			}
-			defer f.Close()
-			files, report, err := opus.Import(f)
-			if err != nil {
-				return fmt.Errorf("%s: %w", args[0], err)
-			}
-			if err := a.writeFolder(args[1], files); err != nil {
+			if err := a.writeFolder(args[1], code.Files); err != nil {
 				return err
 			}
-			a.printConversion(report)
+			a.printConversion(code.Report)
+			if code.Bundle == nil {
+				return fmt.Errorf("the definition in %s has errors; correct them, then run: consort definition lint %[1]s", args[1])
+			}
 			return nil
 		})
 }

@@ -112,11 +112,15 @@ func (w *work) addText(path string, r io.Reader, isNew bool) error {
 const imported = "import"
 
 func (w *work) addOPUS(r io.Reader) error {
-	contents, report, err := opus.Import(r)
+	description, err := io.ReadAll(io.LimitReader(r, opus.MaxDescription+1))
+	if err != nil {
+		return err
+	}
+	code, err := opus.Convert(description, opus.Options{})
 	if err != nil {
 		return httperror.BadRequest(err.Error())
 	}
-	w.files, w.report, w.do = definition.NewFiles(contents), report, imported
+	w.files, w.report, w.do = definition.NewFiles(code.Files), code.Report, imported
 	return nil
 }
 

@@ -1,0 +1,3 @@
+package opus
+
+func (m *importer) checkScript(script string) {}

@@ -1,0 +1,157 @@
+package opus
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/definition"
+	typed "consort/shared/value"
+)
+
+// kind returns the type that a parameter has in a definition.
+func (p param) kind() definition.Type {
+	switch kind := definition.Type(p.Datatype); {
+	case kind == "short" || kind == "unsignedByte":
+		return definition.Int
+	case kind == definition.Boolean || kind.Numeric():
+		return kind
+	}
+	return definition.String
+}
+
+// options returns the values that a parameter offers. If there are any, its default is one of them.
+func (p param) options() (all []string) {
+	for _, o := range cmp.Or(p.Values, new(values)).Options {
+		if text := strings.TrimSpace(o.Text); text != "" && !p.isAmong(all, text) {
+			all = append(all, text)
+		}
+	}
+	if all != nil && p.Value != "" && !p.isAmong(all, p.Value) {
+		all = append(all, p.Value)
+	}
+	return all
+}
+
+func (p param) isAmong(list []string, text string) bool {
+	declared := definition.Parameter{Type: p.kind(), Verbatim: !p.kind().Textual()}
+	return slices.ContainsFunc(list, func(s string) bool { return declared.Standard(s) == declared.Standard(text) })
+}
+
+// hasType reports whether a text is a value of the parameter's type.
+func (p param) hasType(text string) bool {
+	d := definition.Definition{Format: definition.Format, Parameters: []definition.Parameter{{
+		Name: "p", Type: p.kind(), ArraySize: p.ArraySize, XType: p.XType, Verbatim: !p.kind().Textual(),
+		Multiplicity: definition.Multiplicity{Min: 1, Max: 1},
+	}}}
+	checked, problems := d.Check(map[string][]string{"p": {text}}, false)
+	got, _ := checked.Get("p")
+	return problems == nil && slices.Equal(got, []string{strings.Join(strings.Fields(text), " ")})
+}
+
+// addParameter adds a parameter. Its default always reaches the script, because OPUS does not check it.
+func (m *importer) addParameter(p param) *table {
+	t, kind := m.addTable("parameter", p.Name, m.fields[p.Name]), p.kind()
+	t.args = []string{t.old + "=", t.old + "={param." + t.name + "}"}
+	if !kind.Textual() {
+		p.Value = strings.TrimSpace(p.Value)
+	}
+
+	if !kind.Textual() && p.Value != "" && !p.hasType(p.Value) { // such as INDEF
+		m.changes.add("parameter %s became text, because its default %.60q is no %s; min and max are not checked",
+			t.name, p.Value, kind)
+		if p.options() == nil {
+			t.setText("pattern", regexp.QuoteMeta(p.Value)+"|"+cmp.Or(typePatterns[kind], realPattern))
+		}
+		kind, p.XType = definition.String, ""
+	}
+	t.setText("type", string(kind))
+	if !kind.Textual() {
+		t.setText("arraysize", p.ArraySize)
+		t.set("verbatim", "true")
+	}
+	if t.set("required", "false"); p.Value != "" {
+		t.set("default", quote(p.Value))
+	}
+	if t.setText("group", "required"); p.Type == optional {
+		t.setText("group", "advanced")
+	}
+
+	if limits := p.Values; limits != nil && kind.Numeric() {
+		m.setLimit(t, "min", limits.Min, p.Value, -1)
+		m.setLimit(t, "max", limits.Max, p.Value, +1)
+	}
+	var options []string
+	for _, o := range p.options() {
+		options = append(options, "{ value = "+quote(o)+" }")
+	}
+	if options != nil {
+		t.set("options", "["+strings.Join(options, ", ")+"]")
+	}
+
+	t.setText("xtype", p.XType)
+	t.setText("unit", p.Unit)
+	t.setText("ucd", p.UCD)
+	t.setText("utype", p.UType)
+	t.setText("description", p.Description)
+	return t
+}
+
+// Patterns for the values of a parameter that had to become text.
+const (
+	wholePattern = `[+-]?[0-9]+`
+	realPattern  = `[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eEdD][+-]?[0-9]+)?`
+)
+
+var typePatterns = map[definition.Type]string{
+	definition.Int: wholePattern, definition.Long: wholePattern, definition.Boolean: `(?i:true|false|yes|no|on|off|[tfyn01])`,
+}
+
+// setLimit sets min or max. beyond is the sign of a comparison with a value that is outside of it.
+func (m *importer) setLimit(t *table, key string, limit *value, usual string, beyond int) {
+	if limit == nil || strings.TrimSpace(limit.Text) == "" {
+		return
+	}
+	text := limit.Text
+	bound, err := typed.ParseNumber(text)
+	if n, usualErr := typed.ParseNumber(usual); err == nil && usualErr == nil && n.Compare(bound) == beyond {
+		m.changes.add("parameter %s: %s became %s, because the default was outside of it", t.name, key, usual)
+		text = usual
+	}
+	t.set(key, number(text))
+}
+
+// number returns a number in TOML. A wrong one becomes a string, which is left out later.
+func number(text string) string {
+	if n, err := typed.ParseWhole(text, 64); err == nil {
+		return strconv.FormatInt(n, 10)
+	}
+	n, err := typed.ParseNumber(text)
+	switch {
+	case err != nil || math.IsInf(n.Float(64), 0):
+		return quote(text)
+	case !strings.ContainsAny(n.String(), ".e"): // too long for an integer of TOML
+		return n.String() + ".0"
+	}
+	return n.String()
+}
+
+// addFileName adds a parameter whose value is the file of a result.
+func (m *importer) addFileName(p param) {
+	pattern := `[\pL\pN_.+,=@:/-]+`
+	if isPattern(p.Value) {
+		pattern = `[\pL\pN_.+,=@:/*?\[\]-]+`
+	}
+	p.Datatype, p.XType, p.Value = "char", "", strings.TrimPrefix(p.Value, "./")
+	if options := p.options(); options != nil {
+		for i := range options {
+			options[i] = regexp.QuoteMeta(options[i])
+		}
+		pattern = strings.Join(options, "|")
+	}
+	p.Values = nil
+	m.addParameter(p).setText("pattern", pattern)
+}
