@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -53,7 +54,7 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 		if n.def.KeepEnding {
 			placed.endings[n.def.Name] = n.Path
 		}
-		if n.Path != n.wanted || n.def.KeepsNames() && n.Path != n.def.File+n.Name {
+		if n.Path != n.wanted || n.def.KeepsNames() && n.Path != strings.TrimPrefix(n.def.File, "./")+n.Name {
 			renamed = append(renamed, fmt.Sprintf("%q as %q", n.Name, n.Path))
 		}
 	}
@@ -64,13 +65,36 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.write(a.dir.metaFile(inputsFile), text))
 }
 
+// maxInputsFile is how many bytes of inputsFile are read back.
+const maxInputsFile = 128 << 20
+
+// placedPaths returns definition.WorkFolder.Placed. The code can change inputsFile, but so it can its outputs.
+func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
+	if !slices.ContainsFunc(d.Outputs, func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }) {
+		return nil
+	}
+	var byInput map[string][]namedInput
+	if err := json.Unmarshal(a.dir.readStart(inputsFile, maxInputsFile), &byInput); err != nil {
+		a.notef("outputs that are inputs cannot be found, because $CONSORT_INPUTS cannot be read: %v", err)
+	}
+	paths := map[string][]string{}
+	for name, files := range byInput {
+		for _, f := range files {
+			paths[name] = append(paths[name], f.Path)
+		}
+	}
+	return paths
+}
+
 // chooseNames returns the files and folders of all inputs with their paths, in the order of the lease.
 func chooseNames(bundle *definition.Bundle, all []*input) (named []*namedInput) {
 	for number, in := range all {
 		inText := bundle.PutsIntoText(in.def)
 		add := func(from, name string) {
 			n := &namedInput{Name: name, def: in.def, from: from, wanted: in.def.File}
-			if in.def.KeepsNames() {
+			if in.def.InWorkFolder() {
+				n.wanted = plainPath(name)
+			} else if in.def.KeepsNames() {
 				n.wanted += safePath(name, inText)
 			} else if in.def.KeepEnding {
 				n.wanted += filelist.Ending(name)
@@ -86,10 +110,17 @@ func chooseNames(bundle *definition.Bundle, all []*input) (named []*namedInput) 
 	}
 
 	numberCopies(named)
-	taken := fixedPaths(bundle.Definition)
+	taken, outputs := fixedPaths(bundle.Definition), pathSet{}
+	for _, o := range bundle.Definition.Outputs {
+		outputs.add(o.File)
+	}
 	for _, n := range named {
-		if n.Path = n.wanted; n.def.KeepsNames() || n.def.KeepEnding && n.wanted != n.def.File {
-			n.Path = taken.takeFree(n)
+		switch n.Path = n.wanted; {
+		case n.def.InWorkFolder(): // it is writable, so it may become an output
+			n.Path = taken.takeFree(n, "", nil)
+		case n.def.KeepsNames() || n.def.KeepEnding && n.wanted != n.def.File:
+			dir, _ := path.Split(n.def.File)
+			n.Path = taken.takeFree(n, dir, outputs)
 		}
 	}
 	return named
@@ -110,12 +141,7 @@ func safePath(p string, inText bool) string {
 	for i, name := range parts {
 		name = filelist.StoredName(name, func(string) bool { return false })
 		if inText {
-			name = strings.Map(func(r rune) rune {
-				if unicode.In(r, unicode.L, unicode.N, unicode.M) || strings.ContainsRune(".+-", r) {
-					return r
-				}
-				return '_'
-			}, name)
+			name = strings.Map(plainCharacter, name)
 		}
 		if strings.HasPrefix(name, "-") { // an option, after "cd"
 			name = "_" + name
@@ -123,6 +149,26 @@ func safePath(p string, inText bool) string {
 		parts[i] = filelist.Numbered(name, 1)
 	}
 	return strings.Join(parts, "/")
+}
+
+// plainPath returns a path for the working directory itself. A script can use it without quotes, and no program takes
+// it for an option or for its hidden settings.
+func plainPath(p string) string {
+	if strings.HasPrefix(p, ".") || strings.HasPrefix(p, "-") {
+		p = "_" + p[1:]
+	}
+	parts := strings.Split(p, "/")
+	for i, name := range parts {
+		parts[i] = filelist.Numbered(strings.Map(plainCharacter, name), 1)
+	}
+	return strings.Join(parts, "/")
+}
+
+func plainCharacter(r rune) rune {
+	if unicode.In(r, unicode.L, unicode.N, unicode.M) || strings.ContainsRune(".+-", r) {
+		return r
+	}
+	return '_'
 }
 
 // numberCopies gives files that want the same path the numbers 1, 2 and so on. An image and its side files, which
@@ -158,7 +204,7 @@ func numberCopies(named []*namedInput) {
 // pathSet has paths that are in use, and, with "/" at their end, the folders above them.
 type pathSet map[string]bool
 
-// fixedPaths returns the paths that a definition gives to something.
+// fixedPaths returns the paths that a definition gives to something before the code runs.
 func fixedPaths(d *definition.Definition) pathSet {
 	taken := pathSet{}
 	for _, f := range d.Files {
@@ -169,9 +215,6 @@ func fixedPaths(d *definition.Definition) pathSet {
 	}
 	for _, in := range d.Inputs {
 		taken.add(in.File)
-	}
-	for _, o := range d.Outputs {
-		taken.add(o.File)
 	}
 	return taken
 }
@@ -192,12 +235,12 @@ func (s pathSet) isFree(p string) bool {
 	return !s[p] && !s[p+"/"]
 }
 
-// takeFree returns the wanted path, or that path with a number in front of the part that the user chose.
-func (s pathSet) takeFree(n *namedInput) string {
-	dir, _ := path.Split(n.def.File)
+// takeFree returns the wanted path, or that path with a number in front of the part that the user chose, which
+// follows dir. It also avoids the paths of others.
+func (s pathSet) takeFree(n *namedInput, dir string, others pathSet) string {
 	first, rest, _ := strings.Cut(n.wanted[len(dir):], "/")
 	for number := n.copy; ; number++ {
-		if p := path.Join(dir, filelist.Numbered(first, number), rest); s.isFree(p) {
+		if p := path.Join(dir, filelist.Numbered(first, number), rest); s.isFree(p) && others.isFree(p) {
 			s.add(p)
 			return p
 		}

@@ -98,6 +98,7 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 	defer root.Close()
 
 	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.inputPaths(d)}
+	work.Placed = a.placedPaths(d)
 	a.mu.Lock()
 	work.Endings = a.data.Endings
 	a.mu.Unlock()

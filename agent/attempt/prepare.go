@@ -214,8 +214,12 @@ func (a *Attempt) placeholderValues(
 	if len(problems) > 0 {
 		return definition.ArgvContext{}, failf(definition.ClassUser, "%v", problems[0])
 	}
+	for _, in := range a.lease.Inputs {
+		values = values.WithoutText(in.Name)
+	}
 	r := a.lease.Resources
 	return definition.ArgvContext{
+		Job:    definition.JobFacts{ID: a.lease.Job, Label: a.lease.Label, RunLimit: a.lease.RunLimitSeconds},
 		Values: values,
 		Script: d.Run.Script,
 		Resources: definition.Resources{

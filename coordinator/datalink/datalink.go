@@ -78,6 +78,7 @@ func parameterParam(p *definition.Parameter, column string) votable.Param {
 	}
 	param.Min, param.Max = p.Min.String(), p.Max.String()
 	for _, o := range p.Options {
+		o.Value = p.Standard(o.Value)
 		param.Options = append(param.Options, votable.Option(o))
 	}
 	return param

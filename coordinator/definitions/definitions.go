@@ -117,6 +117,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	if d.CutsNetwork() { // an older node would send its jobs to agents that ignore the key
 		needed = max(needed, command.LevelPortals)
 	}
+	if d.Level() >= definition.LevelImports { // an older node could not read it
+		needed = max(needed, command.LevelImports)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

@@ -29,7 +29,7 @@ func (j *Job) parameterViews() []userapi.Parameter {
 	views := []userapi.Parameter{}
 	for v := range j.Values.All() {
 		p := userapi.Parameter{
-			Name: v.Name, Default: v.Default, Secret: v.Secret, Unit: j.Definition.Parameter(v.Name).Unit,
+			Name: v.Name, Default: v.Default, Secret: v.Secret, Unit: j.Definition.ParameterOfValue(v.Name).Unit,
 		}
 		if !v.Secret {
 			p.Values = v.Values

@@ -43,6 +43,11 @@ func checkComplete(j *Job) error {
 	for _, in := range j.Spec.Inputs {
 		given[in.Name] = append(given[in.Name], definition.Reference{Kind: definition.FromUpload, Size: in.Size})
 	}
+	for _, p := range j.Spec.Parameters {
+		if j.Definition.Input(p.Name) != nil && given[p.Name] == nil {
+			given[p.Name] = []definition.Reference{{Kind: definition.FromID}}
+		}
+	}
 	_, found := j.Definition.CheckInputs(given, true)
 	var names []string
 	secrets := j.GivenSecrets()
@@ -151,6 +156,11 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	checked, err := s.check(ctx, p, j.Definition, r, false)
 	if err != nil {
 		return nil, err
+	}
+	for _, set := range checked.parameters { // UpdateJob cannot remove a file, and the code would get it
+		if slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool { return in.Name == set.Name }) {
+			return nil, invalidInput(set.Name, "has a file, which text cannot replace; create a new job")
+		}
 	}
 	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
 		return nil, err

@@ -46,7 +46,7 @@ func (j *Job) hasInput(pattern string) bool {
 
 // lacksValue reports whether the job does not have a value. The type of the parameter decides whether 2 is 2.0.
 func (j *Job) lacksValue(f userapi.Field) bool {
-	p := j.Definition.Parameter(f.Name)
+	p := j.Definition.ParameterOfValue(f.Name)
 	if p == nil || p.Secret {
 		return true
 	}

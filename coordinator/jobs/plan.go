@@ -35,7 +35,7 @@ func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 	references := inputReferences(d, r.Parameters)
 	for _, name := range slices.Sorted(maps.Keys(references)) {
 		for _, ref := range references[name] {
-			if ref.Kind == definition.FromJob {
+			if ref.Kind == definition.FromJob || d.Input(name).IsText(ref) {
 				continue
 			}
 			if files, err := fetchedInput(d.Input(name), ref); err == nil {

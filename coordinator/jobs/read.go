@@ -149,6 +149,9 @@ func (s *Service) addDefinition(j *Job) error {
 		}
 		return nil
 	})
+	for _, in := range j.Spec.Inputs {
+		j.Values = j.Values.WithoutText(in.Name)
+	}
 	return nil
 }
 

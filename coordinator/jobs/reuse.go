@@ -226,7 +226,7 @@ func spellings(d *definition.Definition, body *command.CreateJob) []*command.Cre
 	} {
 		var other *command.CreateJob
 		for i, p := range body.Parameters {
-			if values := respell(d.Parameter(p.Name), p.Values); !slices.Equal(values, p.Values) {
+			if values := respell(d.ParameterOfValue(p.Name), p.Values); !slices.Equal(values, p.Values) {
 				if other == nil {
 					other = proto.CloneOf(body)
 					all = append(all, other)

@@ -109,7 +109,7 @@ func configType(style definition.Style) string {
 func addParameters(facts *prov.Job, j *jobs.Job) {
 	for v := range j.Values.All() {
 		p := prov.Parameter{
-			Name: v.Name, Type: string(j.Definition.Parameter(v.Name).Type), Default: v.Default, Secret: v.Secret,
+			Name: v.Name, Type: string(j.Definition.ParameterOfValue(v.Name).Type), Default: v.Default, Secret: v.Secret,
 		}
 		if !v.Secret {
 			p.Values = v.Values

@@ -109,6 +109,9 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 			return strings.Join(itemTexts(items), " ")
 		}
 	}
+	if p, asSent := s.Definition.Parameter(name), c.Cell; p != nil && p.Verbatim { // the column has a type
+		c.Cell = func(row int) string { return p.Standard(asSent(row)) }
+	}
 	return c
 }
 

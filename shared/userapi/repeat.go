@@ -52,7 +52,7 @@ func (r Repeat) addParameters(again *Repetition) {
 	for _, p := range r.Job.Parameters {
 		switch {
 		case p.Default || r.isGiven(p.Name):
-		case r.New.Parameter(p.Name) == nil:
+		case r.New.ParameterOfValue(p.Name) == nil:
 			again.Dropped = append(again.Dropped, p.Name)
 		case p.Secret:
 			again.Secrets = append(again.Secrets, p.Name)

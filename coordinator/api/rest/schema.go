@@ -150,7 +150,7 @@ func jsonValue(p *definition.Parameter, text string) any {
 		return text
 	}
 	words := []any{}
-	for word := range strings.FieldsSeq(text) {
+	for word := range strings.FieldsSeq(p.Standard(text)) {
 		if json.Valid([]byte(word)) {
 			words = append(words, json.RawMessage(word))
 		} else {

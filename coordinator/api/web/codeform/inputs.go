@@ -276,7 +276,8 @@ type inputField struct {
 	Sources                []choice // to choose one of; none if the input can have several files
 	Kept                   []choice
 	Upload, URL, Job       bool // the controls that are shown
-	ByID                   bool
+	ByID, AsText           bool
+	DefaultText            string
 	URLs, References, IDs  string
 	Search                 string
 	Sweeps                 []choice // results of the rows of sweeps
@@ -295,6 +296,7 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 		Upload: has(definition.FromUpload), URL: has(definition.FromURL), Job: has(definition.FromJob),
 		URLs: strings.Join(answer.texts[definition.FromURL], "\n"),
 		ByID: has(definition.FromID), IDs: strings.Join(answer.texts[definition.FromID], "\n"),
+		AsText: in.AsText, DefaultText: in.Default,
 		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
 		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem,
 	}
@@ -331,7 +333,9 @@ func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choic
 		all = append(all, choice{Value: fromNone, Title: "No file"})
 	}
 	for _, s := range definition.Sources {
-		if in.Takes(s) {
+		if s == definition.FromID && in.AsText {
+			all = append(all, choice{Value: string(s), Title: "As text"})
+		} else if in.Takes(s) {
 			all = append(all, choice{Value: string(s), Title: sourceTitles[s]})
 		}
 	}

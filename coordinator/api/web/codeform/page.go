@@ -77,6 +77,7 @@ type field struct {
 	Required        bool
 	Long            bool // its values need a wider field
 	Choices         []choice
+	Unchecked       string // what an empty box sends
 	Was             string // value of the earlier job, if it was another one
 	Tracked         bool   // there is an earlier job to compare with
 	Error           string
@@ -227,6 +228,7 @@ func (f *codeForm) parameterField(a *answers, p *definition.Parameter, problem s
 		}
 	}
 	shown.Choices = choices(p, shown.Kind, values)
+	_, shown.Unchecked = p.BooleanWords()
 	if shown.Vary, shown.InTable = a.varied[p.Name], a.table.column(p.Name) >= 0; shown.Vary != nil {
 		shown.Values = shown.Vary.summary(p)
 	}
@@ -257,13 +259,14 @@ func fieldKind(p *definition.Parameter, values []string) string {
 // choices returns what the user can choose. A value that is no option stays, so that the user can see what is wrong.
 func choices(p *definition.Parameter, kind string, values []string) []choice {
 	options := p.Options
+	yes, no := p.BooleanWords()
 	switch {
 	case kind == "check":
-		return []choice{{Value: "true", Chosen: len(values) > 0 && isTrue(values[len(values)-1])}}
+		return []choice{{Value: yes, Chosen: len(values) > 0 && isTrue(values[len(values)-1])}}
 	case kind != "select" && kind != "boxes":
 		return nil
 	case len(options) == 0:
-		options = []definition.Option{{Value: "true", Title: "yes"}, {Value: "false", Title: "no"}}
+		options = []definition.Option{{Value: yes, Title: "yes"}, {Value: no, Title: "no"}}
 	}
 
 	var all []choice

@@ -111,7 +111,7 @@ func parameterFacts(d *jobData) []parameterFact {
 			text = string(runes[:maxValue]) + "…"
 		}
 		facts = append(facts, parameterFact{
-			Name: value.Name, Value: text, Unit: d.Definition.Parameter(value.Name).Unit, Default: value.Default,
+			Name: value.Name, Value: text, Unit: d.Definition.ParameterOfValue(value.Name).Unit, Default: value.Default,
 			Secret: value.Secret,
 		})
 	}
