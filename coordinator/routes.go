@@ -24,6 +24,7 @@ import (
 	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
+	"consort/coordinator/imports"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
 )
@@ -58,12 +59,19 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
-			Guard: guard, Hub: s.hub, Feeds: feeds,
+			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard),
 		}),
 		wheel.Handlers{},
 		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
 		apisites.New(apisites.Config{Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions}),
 	}
+}
+
+func (s *Server) imports(guard *auth.Guard) *imports.Service {
+	return imports.New(imports.Config{
+		Log: s.log, State: s.state, Accounts: s.accounts, Files: s.allFiles, Disk: s.files, Jobs: s.jobs,
+		Definitions: s.definitions, Guard: guard,
+	})
 }
 
 func (s *Server) backups(guard *auth.Guard) *backup.Service {

@@ -43,6 +43,7 @@ const (
 	PutJobFirst                    // Cluster: put a job before the jobs of all owners
 	ReadCluster                    // Cluster: the status of the coordinators
 	ManageCluster                  // Cluster: add and remove coordinators, get their keys and all data
+	Import                         // Cluster: add the jobs and accounts of another system
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -218,7 +219,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ManageTokens, SetWebhook:
 		return user != nil && user.Name == o.name
 	}
-	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition: only operators
+	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Import: only operators
 }
 
 func isAuthorRole(role string) bool {

@@ -2884,6 +2884,7 @@ type Input struct {
 	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                     // the sweep from whose rows the files come; from level 6
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`       // of an imported file, in the system that it comes from; from level 8
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"` // that this system has recorded
+	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`    // from which it has fetched the file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3026,6 +3027,13 @@ func (x *Input) GetFormerId() string {
 func (x *Input) GetFormerHash() string {
 	if x != nil {
 		return x.FormerHash
+	}
+	return ""
+}
+
+func (x *Input) GetFormerUrl() string {
+	if x != nil {
+		return x.FormerUrl
 	}
 	return ""
 }
@@ -9344,7 +9352,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xdd\x04\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\xfd\x04\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -9364,7 +9372,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\x12\x1c\n" +
 	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
-	"formerHash\"Q\n" +
+	"formerHash\x12\x1e\n" +
+	"\n" +
+	"former_url\x18\xd4\x01 \x01(\tR\tformerUrl\"Q\n" +
 	"\x06Source\x12\n" +
 	"\n" +
 	"\x06UPLOAD\x10\x00\x12\a\n" +

@@ -89,7 +89,7 @@ func (s *Store) Renew(ctx context.Context, sum string) error {
 		}
 		s.markChecked(file)
 	}
-	return s.touch(sum)
+	return s.Touch(sum)
 }
 
 // markChecked lets Renew trust a file for as long as another node may need to copy or check it.

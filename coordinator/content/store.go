@@ -194,8 +194,8 @@ func discard(f *os.File) {
 // emptySHA256 is the SHA-256 of an empty file.
 const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
-// touch sets the time of a file to now.
-func (s *Store) touch(sum string) error {
+// Touch sets the time of a stored file to now, so that it does not count as old. The SHA-256 must be valid.
+func (s *Store) Touch(sum string) error {
 	s.removing.RLock()
 	defer s.removing.RUnlock()
 	now := s.clock()

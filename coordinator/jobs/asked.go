@@ -1,6 +1,8 @@
 package jobs
 
 import (
+	"cmp"
+
 	"consort/coordinator/command"
 	"consort/coordinator/shape"
 	"consort/shared/prov"
@@ -58,8 +60,8 @@ func (j *Job) inputViews() []userapi.Input {
 		case in.Source == command.Input_URL:
 			view.Source = "url"
 		}
-		if in.Url != "" {
-			view.FromURL = prov.PublicURL(in.Url)
+		if url := cmp.Or(in.Url, in.FormerUrl); url != "" {
+			view.FromURL = prov.PublicURL(url)
 		}
 		views = append(views, view)
 	}

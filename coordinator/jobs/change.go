@@ -39,6 +39,10 @@ func (s *Service) Run(ctx context.Context, p auth.Principal, list, id string) er
 
 func checkComplete(j *Job) error {
 	_, problems := j.Definition.CheckStored(givenValues(j.Spec.Parameters), true)
+	wrong := slices.DeleteFunc(slices.Clone(problems), func(p definition.Problem) bool { return p.Missing })
+	if j.Former != nil && len(wrong) > 0 { // nothing has checked the values of an imported draft
+		return &InvalidError{wrong}
+	}
 	given := map[string][]definition.Reference{}
 	for _, in := range j.Spec.Inputs {
 		given[in.Name] = append(given[in.Name], definition.Reference{Kind: definition.FromUpload, Size: in.Size})

@@ -277,6 +277,12 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.resetRows(body.ResetRows)
 	case *command.Command_StartRows:
 		return t.startRows(body.StartRows)
+	case *command.Command_ImportJobs:
+		return t.importJobs(body.ImportJobs)
+	case *command.Command_StageImport:
+		return t.stageImport(body.StageImport)
+	case *command.Command_ImportUser:
+		return t.importUser(body.ImportUser)
 	}
 	t.err = fmt.Errorf("%w: body %T", command.ErrUnknown, c.Body)
 	return nil

@@ -233,12 +233,12 @@ func (t *tx) addToken(c *command.AddToken) *command.Result {
 		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or end is malformed")
 	}
 	if t.has(keyTokenHash(c.Sha256)) {
-		return new(command.Result)
+		return t.reimportCodes(c)
 	}
 
 	token := &Token{
 		Id: c.Id, User: c.User, Name: c.Name, Sha256: c.Sha256, Scope: c.Scope, CreatedUs: t.now, ExpiresUs: c.ExpiresUs,
-		Configured: c.Configured, CreatedWith: c.CreatedWith,
+		Configured: c.Configured, CreatedWith: c.CreatedWith, Imported: c.Imported,
 	}
 	prepare := t.prepareUser
 	if token.Application() != "" {
@@ -303,7 +303,7 @@ func (t *tx) hasEnded(token *Token) bool {
 }
 
 // makeRoomForToken deletes the oldest ended token of a user who has as many as possible. Tokens from the configuration
-// stay: the next start would add them again.
+// stay: the next start would add them again. So do imported ones.
 func (t *tx) makeRoomForToken(user string) *command.Result {
 	tokens, _ := t.tokensOf(user)
 	if len(tokens) < maxTokens {
@@ -311,7 +311,8 @@ func (t *tx) makeRoomForToken(user string) *command.Result {
 	}
 	var oldest *Token
 	for _, token := range tokens {
-		if t.hasEnded(token) && !token.Configured && (oldest == nil || token.CreatedUs < oldest.CreatedUs) {
+		if t.hasEnded(token) && !token.Configured && !token.Imported &&
+			(oldest == nil || token.CreatedUs < oldest.CreatedUs) {
 			oldest = token
 		}
 	}

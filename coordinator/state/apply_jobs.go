@@ -220,6 +220,9 @@ func (t *tx) updateInputReferences(id string, oldInputs, newInputs []*command.In
 		if in.Source == command.Input_JOB && !slices.ContainsFunc(newInputs, sameResult) {
 			t.removeResultUse(id, in)
 		}
+		if !slices.ContainsFunc(newInputs, func(other *command.Input) bool { return other.FormerId == in.FormerId }) {
+			t.removeFormerFile(id, in.FormerId)
+		}
 	}
 }
 
@@ -292,6 +295,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	}
 
 	before, after := j, proto.CloneOf(j)
+	adopt(after)
 	if changesSpec {
 		oldInputs := t.spec(j.Id).Inputs
 		if refusal := t.updateSpec(after, c); refusal != nil {
@@ -402,6 +406,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 		t.indexInputs(j, t.spec(j.Id))
 	}
 	before, after := j, proto.CloneOf(j)
+	adopt(after)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
 	t.awaitInputs(after, t.spec(j.Id))
@@ -430,6 +435,7 @@ func (t *tx) abortJob(c *command.AbortJob) *command.Result {
 // stopped the code.
 func (t *tx) abort(j *Job, reason string, overRunLimit bool) *Job {
 	before, after := j, proto.CloneOf(j)
+	adopt(after)
 	after.OverRunLimit = overRunLimit
 	if t.principal == j.Owner { // who knows it already
 		after.Notify = ""

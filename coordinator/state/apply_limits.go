@@ -16,16 +16,17 @@ const NoLimit = -1
 // isActive reports whether a job counts for the limit of jobs: it waits or runs. Drafts of anonymous callers count, too:
 // they have no owner who would delete them.
 func isActive(j *Job) bool {
-	if j == nil || j.Deleted || j.Waiting {
+	if j == nil || j.Deleted || j.Waiting || j.IsAsImported() {
 		return false
 	}
 	return slices.Contains([]uws.Phase{uws.Queued, uws.Executing, uws.Suspended}, phase(j)) ||
 		j.Owner == "" && phase(j) == uws.Pending
 }
 
-// StoredBytes returns the size of a job's input and result files. Other jobs can have the same inputs.
+// StoredBytes returns the size of a job's input and result files. Other jobs can have the same inputs. Those of
+// imported jobs do not count.
 func StoredBytes(j *Job) int64 {
-	if !isListed(j) {
+	if !isListed(j) || j.IsAsImported() {
 		return 0
 	}
 	return j.InputBytes + j.ResultBytes

@@ -7,6 +7,9 @@ import (
 	"consort/shared/ids"
 )
 
+// maxParts is the greatest number of parts of a manifest.
+const maxParts = 1 << 16
+
 // stageManifest stores one part of an attempt's manifest. Its files become results only with the commit.
 func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 	j, a, refusal := t.findOrResumeAttempt(c.Job, c.Epoch, c.Site)
@@ -16,7 +19,6 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 	if !a.isOpen() || c.Epoch != j.Epoch || isArchived(j) || j.Deleted {
 		return refuseEnded(j, c.Epoch)
 	}
-	const maxParts = 1 << 16
 	if c.Part < 0 || c.Part >= maxParts || len(c.Files) == 0 || len(c.Files) > command.MaxManifestPart {
 		return refuseJob(j, command.Result_INVALID, "a manifest has parts 0 to %d of 1 to %d files",
 			maxParts-1, command.MaxManifestPart)
@@ -27,28 +29,34 @@ func (t *tx) stageManifest(c *command.StageManifest) *command.Result {
 		}
 	}
 
-	k, hash := keyPartHash(c.Job, c.Epoch, c.Part), command.PartHash(c.Files)
-	oldHash, replaces := t.getBytes(k)
-	if replaces && bytes.Equal(oldHash, hash) {
-		return jobResult(j) // repeated
-	}
-	if replaces { // the references of the old part stay until a purge
-		t.removeFileOccurrences(c.Job, c.Epoch, c.Part)
-	} else {
+	if t.storePart(c.Job, c.Epoch, c.Part, c.Files) {
 		a.Parts++
 		t.put(keyAttempt(c.Job, c.Epoch), a)
 	}
+	return jobResult(j)
+}
+
+// storePart stores a part of a manifest with the references to its files, and reports whether its number is new.
+func (t *tx) storePart(job string, epoch uint64, part int32, files []*command.File) (isNew bool) {
+	k, hash := keyPartHash(job, epoch, part), command.PartHash(files)
+	oldHash, replaces := t.getBytes(k)
+	if replaces && bytes.Equal(oldHash, hash) {
+		return false // repeated
+	}
+	if replaces { // the references of the old part stay until a purge
+		t.removeFileOccurrences(job, epoch, part)
+	}
 
 	t.putBytes(k, hash)
-	t.put(keyPart(c.Job, c.Epoch, c.Part), &ManifestPart{Files: c.Files})
-	h := jobHolder(c.Job, c.Epoch)
-	for _, f := range c.Files {
+	t.put(keyPart(job, epoch, part), &ManifestPart{Files: files})
+	h := jobHolder(job, epoch)
+	for _, f := range files {
 		if !f.IsFolder() {
 			t.addReference(h, f.Sha256, f.Size)
 		}
 	}
-	t.addFileOccurrences(c.Job, c.Epoch, c.Part, c.Files)
-	return jobResult(j)
+	t.addFileOccurrences(job, epoch, part, files)
+	return !replaces
 }
 
 // publishResults makes the staged outputs of an attempt the job's results.

@@ -88,7 +88,7 @@ type reference struct {
 const logProvenance = "provenance"
 
 // filesOfRecord returns the few files that belong to a job's record, not to its data: files with parameter values, and
-// the provenance that the code wrote.
+// the provenance that the code or another system wrote.
 func (t *tx) filesOfRecord(j *Job) []reference {
 	var files []reference
 	spec, a := new(Spec), new(Attempt)
@@ -96,6 +96,11 @@ func (t *tx) filesOfRecord(j *Job) []reference {
 		for _, in := range spec.Inputs {
 			if in.Source == command.Input_PARAMETERS {
 				files = append(files, reference{jobHolder(j.Id, 0), in.Sha256})
+			}
+		}
+		for _, l := range spec.FormerLogs {
+			if IsFormerProvenance(l) {
+				files = append(files, reference{logHolder(j.Id, 0), l.Sha256})
 			}
 		}
 	}
@@ -141,6 +146,7 @@ func (t *tx) purgeRecords(j *Job, limit int) bool {
 		t.purgePrefix(newKey(tagPartHash).raw(j.Id), limit) &&
 		t.purgePrefix(newKey(tagFragment).raw(j.Id), limit) &&
 		t.purgeSearchKeys(j, limit) &&
+		t.purgeFormerInputs(j, limit) &&
 		(resultsUsed || t.purgeGathered(j, limit)) &&
 		t.purgeAttemptRecords(j, resultsUsed, limit)
 	if !done {

@@ -39,7 +39,7 @@ func (t *tx) purgeParts(j *Job, prefix key, resultsUsed bool, limit int) bool {
 		epoch, number := keyU64(tail), int32(binary.BigEndian.Uint32(tail[8:]))
 		for _, f := range part.Files {
 			r, exists := t.findFileOccurrence(j.Id, epoch, number, f)
-			if exists && !t.purgeFileOccurrence(j, f, r, resultsUsed, limit) {
+			if exists && !t.purgeFileOccurrence(j, f, r, resultsUsed, limit) || !t.purgeFormerFile(j, f.FormerId, limit) {
 				return false
 			}
 		}

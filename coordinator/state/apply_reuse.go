@@ -19,6 +19,8 @@ func (t *tx) reuseResults(j *Job, spec *Spec, from string) *command.Result {
 		return refuse(command.Result_NOT_FOUND, "job %.64q has no results, or they were deleted", from)
 	case phase(old) != uws.Completed || !t.get(keyResults(from), results):
 		return refuse(command.Result_ILLEGAL_PHASE, "job %s is %s: it has no results", from, old.Phase)
+	case old.RanElsewhere():
+		return refuse(command.Result_REFUSED, "job %s was imported, so its results are not reused", from)
 	case !t.sameRequest(j, spec, old):
 		return refuse(command.Result_REFUSED, "job %s had another request: definition, inputs and parameters must match",
 			from)

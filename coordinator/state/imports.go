@@ -51,3 +51,21 @@ func (f *FormerFile) isVisibleIn(j *Job) bool {
 
 // IsFormerProvenance reports whether one of Spec.FormerLogs is provenance, which an archived job keeps.
 func IsFormerProvenance(l *command.LogFile) bool { return strings.HasPrefix(l.Name, logProvenance) }
+
+// Outcome returns what another import from a source does with a job. j is the job to which f leads.
+func (f *FormerJob) Outcome(source string, j *Job) *command.ImportOutcome {
+	outcome := &command.ImportOutcome{Kind: command.ImportOutcome_KEPT, Job: f.Job}
+	switch {
+	case f.Source != source:
+		return &command.ImportOutcome{Kind: command.ImportOutcome_REFUSED, Notes: []string{
+			"a job with this former id was imported from another source: " + f.Source,
+		}}
+	case j == nil || j.Deleted:
+		outcome.Kind = command.ImportOutcome_DELETED
+	case j.IsReplaceable():
+		outcome.Kind = command.ImportOutcome_REPLACED
+	case j.Former.GetAdopted():
+		outcome.Notes = []string{"its user has changed, started or aborted it here, so it is not replaced"}
+	}
+	return outcome
+}

@@ -5,7 +5,9 @@
 package ids
 
 import (
+	"bytes"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -29,6 +31,21 @@ var (
 
 // NewJob returns a new job id: "j" and a ULID in lower case. To sort jobs, use their creation time, not their ids.
 func NewJob(now time.Time) string { return "j" + newULID(now) }
+
+// ImportedJob returns the id of a job that another system has created. It depends only on the arguments.
+func ImportedJob(created time.Time, source, formerID string) string {
+	return "j" + derivedULID(created, source, formerID)
+}
+
+// ImportedUpload returns the id of an upload for an imported job. It depends only on the arguments.
+func ImportedUpload(created time.Time, job, file string) string {
+	return derivedULID(created, job, file)
+}
+
+func derivedULID(created time.Time, scope, name string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q%q", scope, name))
+	return strings.ToLower(ulid.MustNew(ulid.Timestamp(created), bytes.NewReader(sum[:])).String())
+}
 
 // NewSweep returns a new id of a sweep. It is like that of a job, but begins with "s".
 func NewSweep(now time.Time) string { return "s" + newULID(now) }

@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
 	"consort/coordinator/definitions"
+	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
 	"consort/coordinator/provenance"
@@ -45,6 +46,7 @@ type Config struct {
 	Provenance  *provenance.Service
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
+	Imports     *imports.Service
 	Notices     *notify.Service
 	Nodes       *cluster.Service
 	Backups     *backup.Service

@@ -1,0 +1,198 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/definitions"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/ids"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+const (
+	maxName  = 255 // bytes of the name of a value, a file or a media type
+	maxLabel = 1024
+)
+
+// preparedJob is a job on its way into the log.
+type preparedJob struct {
+	given      *userapi.ImportedJob
+	definition *definition.Definition
+	files      Files
+
+	body    *command.ImportedJob
+	parts   []*command.ImportedPart // of its manifest
+	notes   []string
+	outcome *userapi.ImportOutcome
+}
+
+func (j *preparedJob) notef(format string, args ...any) {
+	j.notes = append(j.notes, fmt.Sprintf(format, args...))
+}
+
+func (j *preparedJob) isDraft() bool { return uws.Phase(j.given.Phase) == uws.Pending }
+
+// prepare makes the command for a job. If it replaces a job, outcome has the id of that one.
+func (s *Service) prepare(
+	ctx context.Context, source string, given *userapi.ImportedJob, outcome *userapi.ImportOutcome,
+) (*preparedJob, error) {
+	if given.Created.Unix() <= 0 {
+		return nil, problem("the time of its creation is missing, or is before 1970")
+	}
+	published, err := s.cfg.Definitions.Get(given.Definition)
+	if errors.Is(err, definitions.ErrNotFound) {
+		return nil, problemf("there is no definition %.100q", given.Definition)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	j := &preparedJob{given: given, definition: published.Definition, files: s.cfg.Files, outcome: outcome}
+	parameters, err := j.parameters()
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.cfg.Jobs.PrepareImported(ctx, published, parameters)
+	if errors.Is(err, content.ErrTooLarge) {
+		return nil, problem("its values are too large")
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.Id = cmp.Or(outcome.ID, ids.ImportedJob(given.Created.Truncate(time.Second), source, given.FormerID))
+	r.Owner, r.Label = given.Owner, j.clip("label", given.Label, maxLabel)
+	r.RunLimitSeconds = cmp.Or(given.RunLimitSeconds, r.RunLimitSeconds)
+	j.body = &command.ImportedJob{
+		Request: r, FormerId: given.FormerID, Phase: given.Phase, Unended: given.Unended, Public: given.Public,
+		CreatedUs: given.Created.UnixMicro(), StartedUs: micros(given.Started), EndedUs: micros(given.Ended),
+		Message: j.clip("message", given.Message, state.MaxImportedMessage), BatchId: given.BatchID,
+	}
+	return j, cmp.Or(j.addInputs(), j.addLogs(), j.addResults())
+}
+
+func micros(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMicro()
+}
+
+func (j *preparedJob) clip(what, text string, limit int) string {
+	if len(text) > limit {
+		j.notef("only the first %d bytes of its %s are kept", limit, what)
+	}
+	return command.Clip(text, limit)
+}
+
+// parameters returns the values as they are. A draft keeps only those that it can run with.
+func (j *preparedJob) parameters() (parameters []*command.Parameter, err error) {
+	if len(j.given.Values) > jobs.MaxParameters {
+		return nil, problemf("it has %d values; the limit is %d", len(j.given.Values), jobs.MaxParameters)
+	}
+	for _, v := range j.given.Values {
+		name, declared := v.Name, j.definition.Parameter(v.Name)
+		switch {
+		case name == "" || len(name) > maxName:
+			return nil, problemf("the name of a value must have 1 to %d bytes", maxName)
+		case declared == nil && j.isDraft():
+			j.notef("the value of %s is left out, because the code has no such parameter", name)
+			continue
+		case declared != nil && declared.Secret:
+			j.notef("the value of %s is left out, because it is secret", name)
+			continue
+		}
+		i := slices.IndexFunc(parameters, func(p *command.Parameter) bool { return p.Name == name })
+		if i < 0 {
+			i, parameters = len(parameters), append(parameters, &command.Parameter{Name: name})
+		}
+		parameters[i].Values = append(parameters[i].Values, v.Value)
+	}
+	return parameters, nil
+}
+
+// stored checks a file, and returns its size.
+func (j *preparedJob) stored(what string, f *userapi.ImportedFile) (int64, error) {
+	if max(len(f.FormerID), len(f.FormerHash)) > state.MaxFormerID || len(f.ContentType) > maxName ||
+		strings.ContainsFunc(f.ContentType, unicode.IsControl) {
+		return 0, problemf("%s %.64q: its former id, former hash or media type is malformed or too long", what, f.Name)
+	}
+	file, err := j.files.Stat(f.SHA256)
+	if content.IsUnreadable(err) {
+		return 0, problemf("%s %.64q: the server has no file with the SHA-256 %.64q; it was not sent, or has changed since "+
+			"it was hashed", what, f.Name, f.SHA256)
+	}
+	return file.Size, err
+}
+
+func (j *preparedJob) addInputs() error {
+	r := j.body.Request
+	for n, f := range j.given.Inputs {
+		if !ids.ValidField(f.Name) {
+			return problemf("%.80q cannot be the name of an input", f.Name)
+		}
+		if j.isDraft() && j.definition.Input(f.Name) == nil {
+			j.notef("input %s is left out, because the code has no such input", f.Name)
+			continue
+		}
+		in := &command.Input{Name: f.Name, FormerId: f.FormerID, Named: j.definition.Format >= 2}
+		if f.FileName != "" {
+			in.FileName = storedName(f.FileName)
+		}
+
+		switch {
+		case f.SHA256 != "":
+			size, err := j.stored("input", &f)
+			if err != nil {
+				return err
+			}
+			in.Sha256, in.Size, in.ContentType, in.FormerHash, in.FormerUrl = f.SHA256, size, f.ContentType, f.FormerHash, f.URL
+			in.Upload = ids.ImportedUpload(j.given.Created, r.Id, fmt.Sprint(n, " ", f.SHA256))
+		case f.URL != "":
+			u, err := siteapi.ParseURL(f.URL)
+			if err != nil {
+				j.notef("input %s is left out: %v", f.Name, err)
+				continue
+			}
+			in.Source, in.Url = command.Input_URL, u.String()
+		case f.FormerID == "" || len(f.FormerID) > state.MaxFormerID:
+			return problemf("input %s needs a SHA-256, a URL or a former id", f.Name)
+		}
+		r.Inputs = append(r.Inputs, in)
+	}
+	return nil
+}
+
+// storedName returns the name of a file without folders, as a site can write it.
+func storedName(name string) string {
+	return command.Clip(filelist.StoredName(path.Base(name), func(string) bool { return false }), maxName)
+}
+
+func (j *preparedJob) addLogs() error {
+	for _, f := range j.given.Logs {
+		isSame := func(l *command.LogFile) bool { return l.Name == f.Name }
+		if userapi.ImportedLogs[f.Name] == "" || slices.ContainsFunc(j.body.Logs, isSame) {
+			return problemf("log %.64q is unknown, or is there twice", f.Name)
+		}
+		size, err := j.stored("log", &f)
+		if err != nil {
+			return err
+		}
+		j.body.Logs = append(j.body.Logs, &command.LogFile{Name: f.Name, Sha256: f.SHA256, Size: size, FullSize: size})
+	}
+	return nil
+}

@@ -1,0 +1,292 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/command"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/uws"
+)
+
+// An imported job has no attempt. Like a job with reused results, it has its manifest under importedEpoch.
+const importedEpoch = 1
+
+// MaxImportedMessage is the greatest length in bytes of the message of an imported job.
+const MaxImportedMessage = 4 << 10
+
+func (t *tx) importJobs(c *command.ImportJobs) *command.Result {
+	if c.Source == "" || len(c.Source) > maxText {
+		return refuse(command.Result_INVALID, "the name of the source must have 1 to %d bytes", maxText)
+	}
+	r := new(command.Result)
+	for _, job := range c.Jobs {
+		r.Imported = append(r.Imported, t.importJob(c.Source, job))
+	}
+	if len(t.changes) > 0 {
+		t.audit(&AuditEntry{Action: "import", Kind: "cluster", Details: fmt.Sprintf("jobs of %s: %d", c.Source, len(t.changes))})
+	}
+	return r
+}
+
+// importJob adds or replaces a job. If it refuses the job, it has written nothing.
+func (t *tx) importJob(source string, c *command.ImportedJob) *command.ImportOutcome {
+	if refusal := checkImported(c); refusal != nil {
+		return refusedImport(refusal)
+	}
+	former, id := new(FormerJob), c.Request.Id
+	known := t.get(keyFormerJob(c.FormerId), former)
+	if known {
+		id = former.Job
+	}
+	before := t.job(id)
+	switch outcome := former.Outcome(source, before); {
+	case !known && before != nil:
+		return refusedImport(refuse(command.Result_EXISTS, "job id %s is already used", id))
+	case known && outcome.Kind != command.ImportOutcome_REPLACED:
+		return outcome
+	}
+
+	inputs, notes := t.findFormerInputs(id, c.Request.Inputs)
+	spec := &Spec{
+		Parameters: c.Request.Parameters, Inputs: inputs, Resources: c.Request.Resources, Retry: c.Request.Retry,
+		FormerLogs: c.Logs,
+	}
+	j := importedRecord(id, c, spec)
+	if refusal := t.checkImportedAgainstState(j, spec, c); refusal != nil {
+		return refusedImport(refusal)
+	}
+
+	outcome := &command.ImportOutcome{Kind: command.ImportOutcome_ADDED, Job: id, Notes: notes}
+	if before == nil {
+		j.CreatedUs = t.uniqueCreation(c.CreatedUs)
+		t.put(keyFormerJob(c.FormerId), &FormerJob{FormerId: c.FormerId, Job: id, Source: source})
+	} else {
+		outcome.Kind = command.ImportOutcome_REPLACED
+		j.Owner, j.CreatedUs, j.Version = before.Owner, before.CreatedUs, before.Version
+		j.Sharing, j.DestructionUs = before.Sharing, before.DestructionUs
+	}
+	t.setImportedTimes(j, c)
+	if before != nil && t.isSameImport(before, j, spec, c) {
+		outcome.Kind = command.ImportOutcome_KEPT
+		return outcome
+	}
+	t.storeImported(before, j, spec, c)
+	return outcome
+}
+
+func refusedImport(refusal *command.Result) *command.ImportOutcome {
+	return &command.ImportOutcome{Kind: command.ImportOutcome_REFUSED, Notes: []string{refusal.Message}}
+}
+
+// checkImported refuses a job that is malformed.
+func checkImported(c *command.ImportedJob) *command.Result {
+	isWrongTime := func(us int64) bool { return us < 0 || us > maxTimeUs }
+	isWrongLog := func(l *command.LogFile) bool { return !ids.ValidSHA256(l.Sha256) || l.Size < 0 }
+	p := uws.Phase(c.Phase)
+	switch {
+	case c.Request == nil || c.FormerId == "" || len(c.FormerId) > MaxFormerID || len(c.BatchId) > MaxFormerID:
+		return refuse(command.Result_INVALID, "the former id is missing, or it or the batch id has more than %d bytes",
+			MaxFormerID)
+	case p != uws.Pending && !p.Final():
+		return refuse(command.Result_INVALID,
+			"the phase is %.20q; it must be PENDING, COMPLETED, ERROR, ABORTED or ARCHIVED", c.Phase)
+	case c.CreatedUs < 1e6 || slices.ContainsFunc([]int64{c.CreatedUs, c.StartedUs, c.EndedUs}, isWrongTime):
+		return refuse(command.Result_INVALID, "the time of creation is missing, or a time is not between 1970 and 9999")
+	case p == uws.Pending && (len(c.Outputs)+len(c.Logs) > 0 || c.LastPart != nil):
+		return refuse(command.Result_INVALID, "a job that is PENDING has no results or logs")
+	case slices.ContainsFunc(c.Logs, isWrongLog), hasSecrets(&Spec{Parameters: c.Request.Parameters}),
+		c.StagedParts < 0 || c.StagedParts >= maxParts, (len(c.Outputs) == 0) != (c.LastPart == nil):
+		return refuse(command.Result_INVALID, "a log, a parameter or the manifest is malformed")
+	case c.LastPart != nil && !validImportedPart(c.LastPart):
+		return refuse(command.Result_INVALID, "a file of the results is malformed")
+	}
+	return checkCreate(c.Request)
+}
+
+func validImportedPart(part *command.ImportedPart) bool {
+	files := part.GetFiles()
+	return len(files) > 0 && len(files) <= command.MaxImportedPart &&
+		!slices.ContainsFunc(files, func(f *command.File) bool {
+			return !ids.ValidSHA256(f.Sha256) || f.Size < 0 || len(f.FormerId) > MaxFormerID ||
+				len(f.Output)+len(f.Path) >= maxText
+		})
+}
+
+// checkImportedAgainstState refuses a job whose owner, definition or staged parts are missing.
+func (t *tx) checkImportedAgainstState(j *Job, spec *Spec, c *command.ImportedJob) *command.Result {
+	if j.Owner != "" && !t.has(keyUser(j.Owner)) {
+		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", j.Owner)
+	}
+	refusal := t.checkVersion(j.Definition, j.DefinitionVersion, j.Digest)
+	if refusal != nil && refusal.Code != command.Result_CLOSED { // old jobs have withdrawn versions
+		return refusal
+	}
+	if c.StagedParts > 0 {
+		staged := &command.Manifest{Parts: c.StagedParts, Hash: c.StagedHash}
+		if refusal := t.checkManifest(j, &Attempt{Job: j.Id, Epoch: importedEpoch}, staged); refusal != nil {
+			return refusal
+		}
+	}
+	return checkSpec(spec)
+}
+
+// importedRecord returns the record of a job without its times. It has no retention, so it stays until a user acts.
+func importedRecord(id string, c *command.ImportedJob, spec *Spec) *Job {
+	r, p := c.Request, uws.Phase(c.Phase)
+	j := &Job{
+		Id: id, Owner: r.Owner, Definition: r.Definition, DefinitionVersion: r.Version, Digest: r.Digest, Phase: c.Phase,
+		Label: r.Label, LabelWords: labelWords(r.Label), Reason: command.Clip(c.Message, maxReason), Seen: p.Final(),
+		RunLimitSeconds: r.RunLimitSeconds, MaxRunLimitSeconds: r.MaxRunLimitSeconds,
+		InputWords: inputWords(spec.Inputs), InputBytes: inputBytes(spec.Inputs),
+		Former: &Former{Id: c.FormerId, BatchId: c.BatchId, Public: c.Public, Unended: c.Unended || p == uws.Pending},
+	}
+	if p == uws.Error {
+		j.Failure = &Failure{Class: string(definition.ClassDefinition), Message: command.Clip(c.Message, MaxImportedMessage)}
+		if c.Unended {
+			j.Failure.Class = string(definition.ClassLost)
+		}
+	}
+	if p == uws.Pending {
+		j.RunLimitSeconds = clampRunLimit(r.RunLimitSeconds, j)
+	}
+	if p == uws.Completed || len(c.Outputs) > 0 {
+		j.ResultsEpoch, j.Incomplete = importedEpoch, p == uws.Error || p == uws.Aborted
+		j.ResultWords, j.ResultBytes = resultWords(c.Outputs), outputBytes(c.Outputs)
+	}
+	return j
+}
+
+// uniqueCreation returns a time in the same second that no other imported job has. Lists and their cursors need that.
+func (t *tx) uniqueCreation(us int64) int64 {
+	us -= us % 1e6
+	second := new(ImportedSecond)
+	t.get(keyImportedSecond(us), second)
+	t.put(keyImportedSecond(us), &ImportedSecond{Jobs: second.Jobs + 1})
+	return us + second.Jobs
+}
+
+// setImportedTimes sets the times that follow the creation, so that they are in order.
+func (t *tx) setImportedTimes(j *Job, c *command.ImportedJob) {
+	if !isFinal(j) {
+		return
+	}
+	if c.StartedUs > 0 {
+		j.StartedUs = max(c.StartedUs, j.CreatedUs)
+		j.QueuedUs = j.StartedUs
+	}
+	j.EndedUs = max(c.EndedUs, j.StartedUs, j.CreatedUs)
+	if isArchived(j) {
+		j.DestructionUs = max(t.now, j.EndedUs)
+	}
+}
+
+func importedResults(c *command.ImportedJob) *Results {
+	results := &Results{Epoch: importedEpoch, Outputs: c.Outputs}
+	if c.LastPart != nil {
+		results.Parts = c.StagedParts + 1
+	}
+	return results
+}
+
+// isSameImport reports whether replacing a job would change nothing.
+func (t *tx) isSameImport(before, after *Job, spec *Spec, c *command.ImportedJob) bool {
+	results := new(Results)
+	return proto.Equal(before, after) && proto.Equal(t.spec(before.Id), spec) &&
+		(!t.get(keyResults(before.Id), results) || proto.Equal(results, importedResults(c)))
+}
+
+// storeImported writes a job. before is the job that it replaces, or nil.
+func (t *tx) storeImported(before, j *Job, spec *Spec, c *command.ImportedJob) {
+	old := new(Spec)
+	if before != nil {
+		old = t.spec(j.Id)
+		t.unindexImported(before, old)
+	}
+	t.put(keySpec(j.Id), spec)
+	t.updateInputReferences(j.Id, old.Inputs, spec.Inputs)
+	for _, l := range spec.FormerLogs {
+		t.addReference(logHolder(j.Id, 0), l.Sha256, l.Size)
+	}
+	if c.LastPart != nil {
+		t.storeImportedPart(j.Id, c.StagedParts, c.LastPart)
+	}
+	if j.ResultsEpoch > 0 {
+		t.put(keyResults(j.Id), importedResults(c))
+	}
+	for _, in := range spec.Inputs {
+		if in.Source == command.Input_UPLOAD {
+			t.addFormerFile(j.Id, in)
+		}
+	}
+
+	t.useDraft(j)
+	t.saveJob(before, j)
+	if isFinal(j) {
+		t.indexInputs(j, spec)
+	}
+	if before != nil && isFinal(before) && isFinal(j) { // saveJob adds them only when a job ends
+		for _, k := range t.searchKeys(j) {
+			t.putIndex(k)
+		}
+	}
+	if isArchived(j) {
+		t.putIndex(keyPurge(j.Id))
+	}
+}
+
+// unindexImported removes what the replacement of a job would not overwrite.
+func (t *tx) unindexImported(j *Job, spec *Spec) {
+	t.releaseDraft(j)
+	if !isFinal(j) {
+		return
+	}
+	for _, k := range t.searchKeys(j) {
+		t.delete(k)
+	}
+	for _, in := range spec.Inputs {
+		if entity := entityOfInput(in); entity != "" {
+			t.removeUse(j, entity, in.Sha256)
+		}
+	}
+	for _, l := range spec.FormerLogs {
+		t.removeReference(logHolder(j.Id, 0), l.Sha256)
+	}
+	t.delete(keyResults(j.Id))
+}
+
+// stageImport stores a part of the manifest of a job that is not imported yet, or can be replaced.
+func (t *tx) stageImport(c *command.StageImport) *command.Result {
+	if !ids.ValidJob(c.Job) || c.Number < 0 || c.Number >= maxParts || !validImportedPart(c.Part) {
+		return refuse(command.Result_INVALID, "a file of the results is malformed")
+	}
+	if j := t.job(c.Job); j == nil || j.IsReplaceable() {
+		t.storeImportedPart(c.Job, c.Number, c.Part)
+	}
+	return new(command.Result)
+}
+
+func (t *tx) storeImportedPart(job string, number int32, part *command.ImportedPart) {
+	old := new(ManifestPart)
+	t.get(keyPart(job, importedEpoch, number), old)
+	for _, f := range old.Files {
+		if indexed := t.formerFile(f.FormerId); indexed.GetFile().GetSha256() == f.Sha256 {
+			t.removeFormerFile(job, f.FormerId)
+		}
+	}
+	t.storePart(job, importedEpoch, number, part.Files)
+	t.put(keyPart(job, importedEpoch, number), &ManifestPart{Files: part.Files}) // its hash does not cover former ids
+	for _, f := range part.Files {
+		t.addFormerFile(job, resultAsInput(job, f, slices.Contains(part.Collections, f.Output)))
+	}
+}
+
+// adopt makes an imported draft a job like others, because a user acts on it. The caller saves the job.
+func adopt(j *Job) {
+	if j.IsAsImported() && phase(j) == uws.Pending {
+		j.Former.Adopted = true
+	}
+}
