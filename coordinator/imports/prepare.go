@@ -105,7 +105,7 @@ func (j *preparedJob) parameters() (parameters []*command.Parameter, err error) 
 		return nil, problemf("it has %d values; the limit is %d", len(j.given.Values), jobs.MaxParameters)
 	}
 	for _, v := range j.given.Values {
-		name, declared := v.Name, j.definition.Parameter(v.Name)
+		name, declared := v.Name, j.definition.ParameterOfValue(v.Name)
 		switch {
 		case name == "" || len(name) > maxName:
 			return nil, problemf("the name of a value must have 1 to %d bytes", maxName)

@@ -155,6 +155,14 @@ func (s *Service) storedWindow(l *command.LogFile, offset int64) (*LogWindow, er
 	return &LogWindow{Data: data[:n], From: offset, Complete: offset+int64(n) >= l.Size}, nil
 }
 
+// Logs returns the stored logs of the job's newest attempt, or those with which it was imported.
+func (j *Job) Logs() []*command.LogFile {
+	if j.RanElsewhere() {
+		return j.Spec.GetFormerLogs()
+	}
+	return j.Attempt.GetFacts().GetLogs()
+}
+
 // LogText is a log to read from its begin. While its attempt runs, only the end is kept.
 type LogText struct {
 	io.Reader

@@ -20,6 +20,7 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.Started, facts.Ended = timeOf(j.StartedUs), timeOf(j.EndedUs)
 	facts.RunLimit = j.RunLimitSeconds
 	facts.Reason = j.Reason
+	facts.FormerID, facts.RanElsewhere = j.Former.GetId(), j.RanElsewhere()
 	facts.ReusedFrom, facts.Replaces, facts.ReplacedBy = j.ReusedFrom, j.Replaces, j.ReplacedBy
 	if j.Failure != nil {
 		facts.Error = &prov.Failure{Class: j.Failure.Class, Message: j.Failure.Message}
@@ -126,6 +127,7 @@ func addInputs(facts *prov.Job, j *jobs.Job) {
 		input := prov.Input{
 			Role: in.Name, SHA256: in.Sha256, MediaType: in.ContentType, Name: in.FileName,
 			Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult, Collection: in.Folder != nil,
+			FormerID: in.FormerId,
 		}
 		if in.Sha256 != "" { // the size of other files is unknown until an attempt fetches them
 			input.Size = &in.Size

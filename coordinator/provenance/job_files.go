@@ -74,7 +74,7 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 	for _, o := range j.Results.Outputs {
 		result := prov.Result{
 			ID: o.Id, Name: o.FileName, MediaType: o.ContentType, SHA256: o.Sha256, Size: &o.Size,
-			Collection: o.Collection,
+			Collection: o.Collection, FormerID: o.FormerId,
 		}
 		if declared := j.Definition.Output(o.Id); declared != nil {
 			result.DerivedFrom = rolesWithFiles(j, j.Definition.DerivedFrom(declared))
@@ -84,7 +84,7 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 			err := s.cfg.Jobs.Members(ctx, j, o, func(f *command.File) error {
 				if !f.IsFolder() {
 					result.Members = append(result.Members, prov.Member{
-						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: &f.Size,
+						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: &f.Size, FormerID: f.FormerId,
 					})
 				}
 				return nil

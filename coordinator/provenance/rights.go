@@ -80,8 +80,13 @@ func (s *Service) findTarget(v *state.View, p auth.Principal, id string) (target
 	_, authority := v.Cluster()
 	t, err := parseID(id, authority)
 	if err != nil {
-		return target{}, err
+		return s.findFormer(v, p, id, err)
 	}
+	return s.checkTarget(v, p, t)
+}
+
+// checkTarget is findTarget for an id that is parsed.
+func (s *Service) checkTarget(v *state.View, p auth.Principal, t target) (_ target, err error) {
 	switch t.kind {
 	case jobNode:
 		_, err = s.readableJob(v, p, t.name)

@@ -69,6 +69,9 @@ func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Re
 	}
 
 	r := &Report{Job: e.job.Id}
+	if e.job.RanElsewhere() {
+		r.addRemark("origin", "the job was imported from another system, so no site has signed it")
+	}
 	e.checkFragments(r)
 	e.checkResults(r)
 	if err := s.checkFiles(ctx, r, e); err != nil {
@@ -250,6 +253,10 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 		for _, l := range a.GetFacts().GetLogs() {
 			files = append(files, storedFile{what: fmt.Sprintf("attempt %d: %s", a.Epoch, l.Name), sha: l.Sha256})
 		}
+	}
+
+	for _, l := range e.job.Spec.FormerLogs {
+		files = append(files, storedFile{what: "imported " + l.Name, sha: l.Sha256})
 	}
 
 	members := map[string][]storedFile{}

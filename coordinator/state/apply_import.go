@@ -27,7 +27,8 @@ func (t *tx) importJobs(c *command.ImportJobs) *command.Result {
 		r.Imported = append(r.Imported, t.importJob(c.Source, job))
 	}
 	if len(t.changes) > 0 {
-		t.audit(&AuditEntry{Action: "import", Kind: "cluster", Details: fmt.Sprintf("jobs of %s: %d", c.Source, len(t.changes))})
+		details := fmt.Sprintf("jobs of %s: %d", c.Source, len(t.changes))
+		t.audit(&AuditEntry{Action: "import", Kind: "cluster", Details: details})
 	}
 	return r
 }
@@ -157,6 +158,7 @@ func importedRecord(id string, c *command.ImportedJob, spec *Spec) *Job {
 		j.ResultsEpoch, j.Incomplete = importedEpoch, p == uws.Error || p == uws.Aborted
 		j.ResultWords, j.ResultBytes = resultWords(c.Outputs), outputBytes(c.Outputs)
 	}
+	j.Former.Words = labelWords(c.FormerId)
 	return j
 }
 
@@ -176,7 +178,9 @@ func (t *tx) setImportedTimes(j *Job, c *command.ImportedJob) {
 	}
 	if c.StartedUs > 0 {
 		j.StartedUs = max(c.StartedUs, j.CreatedUs)
-		j.QueuedUs = j.StartedUs
+	}
+	if c.StartedUs > 0 || j.ResultsEpoch > 0 { // otherwise it has ended as a draft
+		j.QueuedUs = max(j.StartedUs, j.CreatedUs)
 	}
 	j.EndedUs = max(c.EndedUs, j.StartedUs, j.CreatedUs)
 	if isArchived(j) {
@@ -225,7 +229,7 @@ func (t *tx) storeImported(before, j *Job, spec *Spec, c *command.ImportedJob) {
 
 	t.useDraft(j)
 	t.saveJob(before, j)
-	if isFinal(j) {
+	if j.QueuedUs > 0 {
 		t.indexInputs(j, spec)
 	}
 	if before != nil && isFinal(before) && isFinal(j) { // saveJob adds them only when a job ends

@@ -105,6 +105,9 @@ func TestKeys(t *testing.T) {
 		{"row", prefixRows(id).u32(258), "2a77" + idHex + "00000102"},
 		{"change of a row", keyRowChange(id, &SweepRow{Version: 1, Index: 258}), "2a63" + idHex + one + "00000102"},
 		{"reference of a sweep", keyReferenceOf(sweepHolder(id, heldInput), sum), "4873" + idHex + "69" + sum},
+		{"former job", keyFormerJob("a1"), "3c61310001"},
+		{"former file", keyFormerFile("a1"), "3d61310001"},
+		{"imported second", keyImportedSecond(1), "3e" + one},
 		{"zero byte", newKey('x').text("a\x00b"), "786100ff620001"},
 	}
 	for _, test := range tests {

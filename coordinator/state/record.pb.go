@@ -948,6 +948,7 @@ type Former struct {
 	Public        bool                   `protobuf:"varint,3,opt,name=public,proto3" json:"public,omitempty"`   // everybody may read it at its former addresses
 	Unended       bool                   `protobuf:"varint,4,opt,name=unended,proto3" json:"unended,omitempty"` // it had not ended there, so a later import replaces it
 	Adopted       bool                   `protobuf:"varint,5,opt,name=adopted,proto3" json:"adopted,omitempty"` // it came as a draft, and was changed, run or aborted here. Now it is like other jobs
+	Words         []string               `protobuf:"bytes,6,rep,name=words,proto3" json:"words,omitempty"`      // of id, for the search
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,6 +1016,13 @@ func (x *Former) GetAdopted() bool {
 		return x.Adopted
 	}
 	return false
+}
+
+func (x *Former) GetWords() []string {
+	if x != nil {
+		return x.Words
+	}
+	return nil
 }
 
 // FormerJob leads from a former id to a job. It stays when the job is deleted, so that no import brings that back.
@@ -4413,13 +4421,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"replacedBy\x12\x1c\n" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
 	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAlone\x121\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06formerJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x7f\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06formerJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
 	"\x06public\x18\x03 \x01(\bR\x06public\x12\x18\n" +
 	"\aunended\x18\x04 \x01(\bR\aunended\x12\x18\n" +
-	"\aadopted\x18\x05 \x01(\bR\aadopted\"R\n" +
+	"\aadopted\x18\x05 \x01(\bR\aadopted\x12\x14\n" +
+	"\x05words\x18\x06 \x03(\tR\x05words\"R\n" +
 	"\tFormerJob\x12\x1b\n" +
 	"\tformer_id\x18\x01 \x01(\tR\bformerId\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +

@@ -104,4 +104,6 @@ func resultWords(outputs []*command.Output) []string {
 
 // wordsOf returns all words by which a job is found. Some may be repeated. They come from the record, so that a later
 // version with other rules for words removes the same index keys that this one wrote.
-func wordsOf(j *Job) []string { return slices.Concat(j.LabelWords, j.InputWords, j.ResultWords) }
+func wordsOf(j *Job) []string {
+	return slices.Concat(j.LabelWords, j.InputWords, j.ResultWords, j.Former.GetWords())
+}

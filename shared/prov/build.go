@@ -90,6 +90,7 @@ var (
 	nameDefault        = fedTerm("isDefault")
 	nameSecret         = fedTerm("isSecret")
 	namePrivate        = fedTerm("isPrivate")
+	nameFormerID       = fedTerm("formerId")
 	nameReason         = fedTerm("reason")
 	nameSite           = fedTerm("site")
 	nameORCID          = fedTerm("orcid")
@@ -214,6 +215,7 @@ func (b *builder) addJob() {
 	l.addText(nameName, job.Definition.Name)
 	l.addText(namePhase, job.Phase)
 	l.addText(uwsTerm("jobId"), job.ID)
+	l.addText(nameFormerID, job.FormerID)
 	l.addText(uwsTerm("runId"), job.Label)
 	l.addTime(uwsTerm("creationTime"), job.Created)
 	l.addTime(fedTerm("queuedAt"), job.Queued)
@@ -228,7 +230,7 @@ func (b *builder) addJob() {
 	l.addFailure(job.Error)
 	if job.ReusedFrom != "" {
 		l.add(typeCachedFrom, Name(JobID(job.ReusedFrom)))
-	} else if d == nil || d.Started.IsZero() {
+	} else if _, wereUsed := b.usageTime(); !wereUsed {
 		for i := range job.Inputs {
 			l.add(nameRequestedInput, Name(InputID(&job.Inputs[i])))
 		}

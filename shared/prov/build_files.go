@@ -76,6 +76,9 @@ func (b *builder) addInput(in *Input) QName {
 // usageTime returns when the job began to use its inputs, by the coordinators' clock, and whether it used them at
 // all. The time is zero if the site's clock was wrong.
 func (b *builder) usageTime() (at time.Time, wereUsed bool) {
+	if b.job.RanElsewhere {
+		return b.job.Started, !b.job.Queued.IsZero()
+	}
 	d := b.decisiveAttempt()
 	if d == nil || d.Started.IsZero() {
 		// A reused result comes from the inputs of this job as it did from those of the earlier one.
@@ -107,6 +110,7 @@ func (b *builder) addInputFile(in *Input, id QName) {
 		l.addText(nameLabel, in.Name)
 		l.addText(nameName, in.Name)
 	}
+	l.addText(nameFormerID, in.FormerID)
 	if in.URL != "" {
 		l.add(nameLocation, AnyURI(PublicURL(in.URL)))
 	}
@@ -173,6 +177,7 @@ func (b *builder) addResults() {
 		}
 		l.addText(nameLabel, name)
 		l.addText(nameName, name)
+		l.addText(nameFormerID, r.FormerID)
 		b.addFileTimes(&l)
 
 		id := ResultID(b.job.ID, r.ID)
@@ -218,6 +223,7 @@ func (b *builder) addMembers(id QName, r *Result) {
 		l.addTypes(typeDataset)
 		l.addText(nameLabel, m.Path)
 		l.addText(nameName, m.Path)
+		l.addText(nameFormerID, m.FormerID)
 		member := MemberID(b.job.ID, r.ID, m.Path)
 		b.addFile(member, l, m.MediaType, m.SHA256, m.Size)
 		b.addRetractions(member, m.Retracted, m.Withdrawn)

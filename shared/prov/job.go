@@ -38,6 +38,9 @@ type Job struct {
 	Reason    string    `json:"reason,omitempty"`
 	// ReusedFrom is the earlier job whose results this job has. It then ran nothing itself.
 	ReusedFrom string `json:"reused_from,omitempty"`
+	// FormerID is the id of an imported job in the system that it comes from. RanElsewhere means that it has ended there.
+	FormerID     string `json:"former_id,omitempty"`
+	RanElsewhere bool   `json:"ran_elsewhere,omitempty"`
 	// Replaces is the job in whose place this one was created, and ReplacedBy the job that has taken its place.
 	Replaces   string `json:"replaces,omitempty"`
 	ReplacedBy string `json:"replaced_by,omitempty"`
@@ -177,6 +180,8 @@ type Input struct {
 	Upload string `json:"upload,omitempty"`
 	Name   string `json:"name,omitempty"`
 	URL    string `json:"url,omitempty"`
+	// FormerID is the id of an imported file in the system that it comes from.
+	FormerID string `json:"former_id,omitempty"`
 	// Job and Result name a result of an earlier job. A member of a collection is <result>/<path>. Gone means that the
 	// earlier job was deleted with all its files, and Deleted is when, if that is known.
 	Job     string    `json:"job,omitempty"`
@@ -272,6 +277,7 @@ type Result struct {
 	Size       *int64   `json:"size,omitempty"` // bytes
 	Collection bool     `json:"collection,omitempty"`
 	Members    []Member `json:"members,omitempty"`
+	FormerID   string   `json:"former_id,omitempty"` // as in Input
 	// Unlisted means that the collection has members that Members leaves out.
 	Unlisted bool `json:"unlisted,omitempty"`
 	// DerivedFrom lists the roles of the inputs from which this result derives, as declared in the definition.
@@ -283,6 +289,7 @@ type Result struct {
 // Member is a file of a collection, with its path inside it.
 type Member struct {
 	Path      string       `json:"path"`
+	FormerID  string       `json:"former_id,omitempty"` // as in Input
 	MediaType string       `json:"media_type,omitempty"`
 	SHA256    string       `json:"sha256,omitempty"`
 	Size      *int64       `json:"size,omitempty"` // bytes

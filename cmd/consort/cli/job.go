@@ -215,6 +215,8 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"only at", strings.Join(j.Sites, ", ")},
 		{"not at", strings.Join(j.AvoidSites, ", ")},
 		{"results of", j.ReusedFrom},
+		{"former id", j.FormerID},
+		{"former batch job", j.FormerBatchID},
 		{"sweep", j.Sweep},
 		{"row", j.Row},
 		{"replaces", j.Replaces},

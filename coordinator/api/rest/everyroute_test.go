@@ -1,11 +1,15 @@
 package rest_test
 
 import (
+	"archive/tar"
+	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"consort/coordinator/coordtest"
 	"consort/shared/definition"
@@ -23,6 +27,7 @@ func TestEveryRoute(t *testing.T) {
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useAccounts()
+	operator.useImports()
 	operator.useCluster()
 
 	for _, path := range slices.Sorted(maps.Keys(c.paths)) {
@@ -139,6 +144,24 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 	c.call(204, "DELETE /aliases/tiny", "")
 	c.call(204, "PUT /closed", `{"kind":"definition","name":"small","closed":true}`)
 	c.call(204, "PUT /access", `{"kind":"definition","name":"small","users":["alice"]}`)
+}
+
+func (c *contract) useImports() {
+	file := coordtest.MainOutput("an old file")
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	if err := errors.Join(w.AddFS(fstest.MapFS{"a": {Data: file.Data}}), w.Close()); err != nil {
+		c.T.Fatal(err)
+	}
+	c.call(200, "POST /imports/applications", `{"name":"portal","tokenSha256":"`+file.SHA256()+`","codes":["trial"]}`)
+	c.call(200, "POST /imports/users", `{"source":"old","users":[{"name":"alice"}]}`)
+	c.call(200, "POST /imports/jobs/check", `{"source":"old","formerIds":["a1"]}`)
+	c.call(200, "POST /imports/files/check", `{"sha256":["`+file.SHA256()+`"]}`)
+	c.Want(204, c.send(coordtest.Request{Method: "POST", Path: "/imports/files", Body: &archive}))
+	answer := parse[userapi.ImportOutcomes](c.T, c.call(200, "POST /imports/jobs", `{"source":"old","jobs":[{"formerId":"a1",
+		"definition":"trial@1.0.0","phase":"COMPLETED","created":"2020-01-02T03:04:05Z","batchId":"7",
+		"results":[{"name":"answer","fileName":"a.txt","sha256":"`+file.SHA256()+`"}]}]}`))
+	c.call(200, "GET /jobs/"+answer.Outcomes[0].ID, "")
 }
 
 func (c *contract) useAccounts() {

@@ -54,7 +54,8 @@ func (p *plan) setOutcome(e entity) {
 		return
 	}
 
-	committed := p.attempt != nil && p.attempt.Outcome == prov.OutcomeCommitted
+	committed := p.attempt != nil && p.attempt.Outcome == prov.OutcomeCommitted ||
+		job.RanElsewhere && len(job.Results) > 0
 	if job.Phase == "COMPLETED" || job.Phase == "ARCHIVED" && job.Error == nil && committed {
 		e["actionStatus"] = statusCompleted
 		return

@@ -32,6 +32,7 @@ type jobFacts struct {
 	Sites, AvoidSites  string // that its user wants and avoids
 	CPUTime, Memory    string
 	BatchJob           string
+	FormerID           string // of an imported job
 	Logs               []logFact
 }
 
@@ -79,10 +80,13 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 		if used.Node != "" {
 			f.BatchJob = strings.TrimSpace(f.BatchJob + " on " + used.Node)
 		}
-		for _, l := range used.Logs {
-			if (l.Name == "stdout" || l.Name == "stderr") && d.phase() != uws.Archived {
-				f.Logs = append(f.Logs, logFact{l.Name, logAddress(l.Name, "", 0), page.Bytes(l.Size)})
-			}
+	}
+	if f.FormerID = d.Former.GetId(); d.RanElsewhere() {
+		f.BatchJob = d.Former.BatchId
+	}
+	for _, l := range d.Logs() {
+		if (l.Name == "stdout" || l.Name == "stderr") && d.phase() != uws.Archived {
+			f.Logs = append(f.Logs, logFact{l.Name, logAddress(l.Name, "", 0), page.Bytes(l.Size)})
 		}
 	}
 	f.Priority = priorityText(d.Job.Job)

@@ -39,7 +39,7 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	o := v.options
 	isRequested := o.Log != "" || o.Find != "" || o.Line > 0
 	isRunning := !d.ended() && d.Attempt.GetRunningUs() > 0
-	if d.Attempt == nil || d.phase() == uws.Archived || !isRequested && !isRunning {
+	if d.Attempt == nil && !d.RanElsewhere() || d.phase() == uws.Archived || !isRequested && !isRunning {
 		return new(logView), nil
 	}
 
@@ -55,7 +55,7 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	defer text.Close()
 	for _, name := range []string{"stderr", "stdout"} {
 		tab := logTab{Name: name, URL: logAddress(name, "", 0), Current: name == l.Stream}
-		for _, stored := range d.Attempt.GetFacts().GetLogs() {
+		for _, stored := range d.Logs() {
 			if stored.Name == name {
 				tab.Size = page.Bytes(stored.Size)
 			}
