@@ -127,7 +127,9 @@ Environment variables, used where the flag is not given:
 		cmd.GroupID = groupAccounts
 		root.AddCommand(cmd)
 	}
-	root.AddCommand(a.clusterCommand(), a.versionCommand())
+	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
+	opus.GroupID = GroupServe
+	root.AddCommand(a.clusterCommand(), opus, a.versionCommand())
 	return root
 }
 

@@ -223,6 +223,20 @@ func (m *meter) add(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.done += n
+	m.draw(func() string {
+		speed := int64(float64(m.done) / time.Since(m.began).Seconds())
+		return fmt.Sprintf("%s of %s, %s/s", bytesText(m.done), bytesText(m.total), bytesText(speed))
+	})
+}
+
+// show shows progress that is not a number of bytes.
+func (m *meter) show(text string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.draw(func() string { return safeLine(text) })
+}
+
+func (m *meter) draw(line func() string) {
 	every := 10 * time.Second
 	if m.rewrites {
 		every = 200 * time.Millisecond
@@ -232,8 +246,7 @@ func (m *meter) add(n int64) {
 	}
 	m.last = time.Now()
 
-	speed := int64(float64(m.done) / time.Since(m.began).Seconds())
-	text := fmt.Sprintf("%s of %s, %s/s", bytesText(m.done), bytesText(m.total), bytesText(speed))
+	text := line()
 	if !m.rewrites {
 		fmt.Fprintln(m.app.Err, text)
 		return

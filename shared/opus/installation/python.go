@@ -19,6 +19,7 @@ type statement struct {
 	line     int
 	indented bool
 	tokens   []string
+	depths   []int // of the tokens, in brackets
 }
 
 // parsePython reads the assignments of literals in Python source. Nothing is run.
@@ -33,7 +34,7 @@ func parsePython(text string) (map[string]setting, error) {
 			next := s.tokens[i+1]
 			assigned := slices.Contains([]string{"=", "+=", "-=", "*=", "|="}, next)
 			changed := (i == 0 || s.tokens[i-1] == ":") && (next == "[" || next == "." || next == "," || next == ":")
-			if !slices.Contains(settingNames, name) || !assigned && !changed {
+			if s.depths[i] > 0 || !slices.Contains(settingNames, name) || !assigned && !changed {
 				continue
 			}
 			rest := tokens(s.tokens[i+2:])
@@ -66,7 +67,7 @@ func splitStatements(text string) (all []statement, err error) {
 			if len(current.tokens) == 0 {
 				current.line = line
 			}
-			current.tokens = append(current.tokens, token)
+			current.tokens, current.depths = append(current.tokens, token), append(current.depths, depth)
 			if token == "(" || token == "[" || token == "{" {
 				depth++
 			} else if token == ")" || token == "]" || token == "}" {

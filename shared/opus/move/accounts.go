@@ -1,0 +1,190 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/mail"
+	"regexp"
+	"slices"
+	"time"
+
+	"consort/shared/opus"
+	"consort/shared/opus/installation"
+	"consort/shared/userapi"
+)
+
+// weakTokens are in OPUS's source, so everybody knows them.
+var weakTokens = []string{"", "TBD", "TBD!", "TBD_in_settings_local.py", "test_", "remote_user", "anonymous"}
+
+// computedToken is a UUID of version 5, which OPUS 0.5 makes from the name of the user and its own path.
+var computedToken = regexp.MustCompile(`^(?i)[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+
+const computedTokenDays = 90
+
+func isAnonymous(l installation.Login) bool {
+	return l.Name == "" || l.Name == "anonymous" && slices.Contains(weakTokens, l.Token)
+}
+
+func hashOf(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }
+
+func (m *mover) isApplication(token string) bool {
+	return slices.ContainsFunc(m.From.Settings.Applications, func(a installation.Application) bool {
+		return a.Token == token
+	})
+}
+
+// moveUsers moves the accounts that belong to no application.
+func (m *mover) moveUsers(ctx context.Context) (err error) {
+	if m.accounts, err = m.From.Accounts(ctx); err != nil {
+		return err
+	}
+	var accounts, weak []*installation.Account
+	for _, a := range m.accounts {
+		switch {
+		case isAnonymous(a.Login):
+			m.owners[a.Login] = ""
+		case a.Jobs == 0 && len(a.Roles) == 0:
+			m.IdleCallers++
+		case m.isApplication(a.Token):
+		case slices.Contains(weakTokens, a.Token):
+			weak = append(weak, a)
+		default:
+			accounts = append(accounts, a)
+		}
+	}
+	if m.From.Settings.CheckPermissions {
+		if err := m.addGroup(ctx, allCodesGroup, "May run all codes from OPUS"); err != nil {
+			return err
+		}
+	}
+	// An account that nobody can log in to must not take the name from an account with a token.
+	return m.sendUsers(ctx, append(accounts, weak...), m.userOf)
+}
+
+func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
+	u := userapi.ImportedUser{Name: a.Name, Account: hashOf(a.Token), Disabled: a.Disabled}
+	if address, err := mail.ParseAddress(a.Name); err == nil && address.Address == a.Name {
+		u.Email = a.Name
+	}
+	if m.From.Settings.CheckPermissions && slices.Contains(a.Roles, allCodesRole) {
+		u.Groups = []string{allCodesGroup}
+	}
+	if slices.Contains([]string{m.From.Settings.AdminName, "job_event", "maintenance", "test_"}, a.Name) {
+		m.note("user", a.Name, "could do everything in OPUS, and is an ordinary user here")
+	}
+	if slices.Contains(weakTokens, a.Token) {
+		m.note("user", a.Name, "its token %q is known to everybody, and was not imported", a.Token)
+		return u
+	}
+	u.TokenSHA256 = hashOf(a.Token)
+	if computedToken.MatchString(a.Token) {
+		u.TokenExpires = time.Now().AddDate(0, 0, computedTokenDays)
+		m.note("user", a.Name, "others can compute its token, which therefore ends %d days after its first import",
+			computedTokenDays)
+	}
+	return u
+}
+
+func (m *mover) sendUsers(ctx context.Context, all []*installation.Account,
+	describe func(*installation.Account) userapi.ImportedUser) error {
+	for accounts := range slices.Chunk(all, userapi.MaxImportBatch) {
+		m.Progress(fmt.Sprintf("users: %d", len(m.owners)))
+		users := make([]userapi.ImportedUser, len(accounts))
+		for i, a := range accounts {
+			users[i] = describe(a)
+		}
+		outcomes, err := m.importUsers(ctx, users)
+		if err != nil {
+			return fmt.Errorf("import users: %w", err)
+		}
+		for i, a := range accounts {
+			if m.record(&m.Users, "user", a.Name, outcomes[i]); outcomes[i].Outcome == userapi.ImportRefused {
+				continue
+			}
+			if m.owners[a.Login] = outcomes[i].ID; a.Password && !a.Disabled {
+				m.Invite = append(m.Invite, outcomes[i].ID)
+			}
+		}
+	}
+	return nil
+}
+
+// importUsers asks the server, unless this is a dry run. That knows only which names exist.
+func (m *mover) importUsers(ctx context.Context, users []userapi.ImportedUser) ([]userapi.ImportOutcome, error) {
+	if !m.DryRun {
+		return m.To.ImportUsers(ctx, m.source, users)
+	}
+	list, err := m.To.Accounts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	exists := map[string]bool{}
+	for _, u := range list.Users {
+		exists[u.Name] = true
+	}
+	outcomes := make([]userapi.ImportOutcome, len(users))
+	for i, u := range users {
+		outcomes[i] = userapi.ImportOutcome{Outcome: userapi.ImportAdded, ID: u.Name}
+		if u.Application != "" {
+			outcomes[i].ID += "@" + u.Application
+		}
+		if exists[outcomes[i].ID] {
+			outcomes[i].Outcome = userapi.ImportKept
+		}
+	}
+	return outcomes, nil
+}
+
+// moveApplications moves APP_TOKENS, and the accounts that have jobs with these tokens.
+func (m *mover) moveApplications(ctx context.Context) error {
+	m.applications = map[string]string{}
+	names := map[string]string{}
+	for _, a := range m.From.Settings.Applications {
+		names[a.Token] = opus.DefinitionName(a.Name) // the rule for names is the same
+		if names[a.Token] != a.Name {
+			m.note("application", a.Name, "is called %s here", names[a.Token])
+		}
+		codes := m.codesOf(a)
+		switch {
+		case !a.Active:
+			m.note("application", a.Name, "is not active, so its token was not imported")
+		case slices.Contains(weakTokens, a.Token):
+			m.note("application", a.Name, "its token %q is known to everybody, and was not imported", a.Token)
+		case len(codes) == 0:
+			m.note("application", a.Name, "none of its codes exists, so its token was not imported")
+		case m.DryRun:
+			m.Applications.Added++
+		default:
+			outcome, err := m.To.ImportApplication(ctx,
+				userapi.ImportedApplication{Name: names[a.Token], TokenSHA256: hashOf(a.Token), Codes: codes})
+			if err != nil {
+				return fmt.Errorf("import the application %s: %w", a.Name, err)
+			}
+			if m.record(&m.Applications, "application", a.Name, outcome); outcome.Outcome == userapi.ImportRefused {
+				continue
+			}
+			names[a.Token] = cmp.Or(outcome.ID, names[a.Token])
+			m.applications[a.Token] = names[a.Token]
+		}
+	}
+	accounts := slices.DeleteFunc(slices.Clone(m.accounts), func(a *installation.Account) bool {
+		return names[a.Token] == "" || isAnonymous(a.Login) || a.Jobs == 0 && !a.Disabled
+	})
+	return m.sendUsers(ctx, accounts, func(a *installation.Account) userapi.ImportedUser {
+		return userapi.ImportedUser{Name: a.Name, Application: names[a.Token], Disabled: a.Disabled}
+	})
+}
+
+// codesOf returns the definitions that the users of an application could run.
+func (m *mover) codesOf(a installation.Application) (names []string) {
+	for _, old := range slices.Sorted(maps.Keys(m.codes)) {
+		allowed := !m.From.Settings.CheckPermissions || slices.Contains(a.Codes, old) || slices.Contains(a.Codes, allCodesRole)
+		if c := m.codes[old]; allowed && c.exists {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}
