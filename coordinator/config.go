@@ -33,6 +33,8 @@ type Config struct {
 	Join string
 	// PublicURL is the base of absolute links if there is a proxy. Default: the address that the client used.
 	PublicURL string
+	// OpusURL is the address that a proxy maps to /opus, and the base of all links there. Default: /opus below PublicURL.
+	OpusURL string
 	// Proxies are the proxies whose header X-Forwarded-For has the address of the client.
 	Proxies config.Networks
 	// PublicSFTP is the host:port that agents push to. Default: the address of the SFTP listener.
@@ -83,6 +85,7 @@ type File struct {
 	SFTP        string          `toml:"sftp"`        // address to listen on
 	Metrics     string          `toml:"metrics"`     // address to listen on; empty: none
 	PublicURL   string          `toml:"public_url"`  // base of links, behind a proxy
+	OpusURL     string          `toml:"opus_url"`    // old address of OPUS, which a proxy maps to /opus
 	Proxies     config.Networks `toml:"proxies"`     // addresses of proxies
 	PublicSFTP  string          `toml:"public_sftp"` // where agents push to
 	TLSCert     string          `toml:"tls_cert"`    // PEM file: serve HTTPS
@@ -231,6 +234,7 @@ func (c *Config) validate() error {
 	}
 
 	c.PublicURL = strings.TrimSuffix(c.PublicURL, "/")
+	c.OpusURL = strings.TrimRight(c.OpusURL, "/")
 	c.Authority = strings.TrimSuffix(c.Authority, "/")
 	if c.WallClock == nil {
 		c.WallClock = time.Now
@@ -273,7 +277,7 @@ func (c *Config) checkAddresses() error {
 
 func (c *Config) checkURLs() error {
 	for _, u := range []struct{ key, value string }{
-		{"public_url", c.PublicURL}, {"authority", c.Authority}, {"cluster.url", c.Cluster.URL},
+		{"public_url", c.PublicURL}, {"authority", c.Authority}, {"cluster.url", c.Cluster.URL}, {"opus_url", c.OpusURL},
 	} {
 		if u.value == "" {
 			continue

@@ -265,7 +265,7 @@ func (s *Server) buildServices(context.Context) error {
 		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
-		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(),
+		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(),
 	})
 	return err
 }
@@ -277,6 +277,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
+		FormerLinks: s.formerLinks(),
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
 		},

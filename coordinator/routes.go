@@ -1,14 +1,17 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"time"
 
 	"consort/coordinator/agentfile"
 	"consort/coordinator/api"
 	"consort/coordinator/api/live"
+	"consort/coordinator/api/opus"
 	"consort/coordinator/api/programs"
 	apiprov "consort/coordinator/api/prov"
 	"consort/coordinator/api/provformat"
@@ -25,6 +28,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/imports"
+	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
 )
@@ -49,12 +53,15 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 		return authority
 	}
 	crates := provformat.Crates{Jobs: s.jobs, Provenance: records, Authority: authority}
+	lists := uws.Config{
+		Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
+		Guard:       guard,
+		SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
+	}
+	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates})
 	return []api.RouteGroup{
-		uws.New(uws.Config{
-			Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
-			Guard:       guard,
-			SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
-		}),
+		uws.New(lists),
+		opus.New(opus.Config{UWS: lists, ProvSAP: provSAP, URL: s.cfg.OpusURL}),
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
@@ -62,7 +69,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard),
 		}),
 		wheel.Handlers{},
-		apiprov.New(apiprov.Config{Provenance: records, Crates: crates}),
+		provSAP,
 		apisites.New(apisites.Config{Sites: s.sites, Attempts: s.attempts, Definitions: s.definitions}),
 	}
 }
@@ -72,6 +79,21 @@ func (s *Server) imports(guard *auth.Guard) *imports.Service {
 		Log: s.log, State: s.state, Accounts: s.accounts, Files: s.allFiles, Disk: s.files, Jobs: s.jobs,
 		Definitions: s.definitions, Guard: guard,
 	})
+}
+
+// formerRoutes describes the routes that answer in place of OPUS.
+func (s *Server) formerRoutes() api.Former {
+	return api.Former{Path: opus.Path, URL: s.cfg.OpusURL, Check: opus.CheckLogin, Uploads: opus.Uploads}
+}
+
+// formerLinks lets jobs take the links of these routes as inputs.
+func (s *Server) formerLinks() jobs.FormerLinks {
+	return jobs.FormerLinks{
+		Path: opus.Path, URL: s.cfg.OpusURL,
+		Reference: func(ctx context.Context, p auth.Principal, path string, query url.Values) (string, error) {
+			return opus.Reference(ctx, s.jobs, p, path, query)
+		},
+	}
 }
 
 func (s *Server) backups(guard *auth.Guard) *backup.Service {

@@ -126,7 +126,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 		dir = file.Data
 		cfg.Auth.Tokens = file.AuthConfig().Tokens
 		cfg.Authority, cfg.Mail = file.Authority, file.MailConfig()
-		cfg.Origins, cfg.Web = file.Origins, file.Web
+		cfg.Origins, cfg.Web, cfg.OpusURL = file.Origins, file.Web, file.OpusURL
 		f.definitions = append(file.Definitions, f.definitions...)
 	}
 	if f.data != "" || dir == "" {

@@ -93,8 +93,9 @@ var layers = [][]string{
 // apiLayers are the packages of coordinator/api from top to bottom. "routes" stands for all other packages there,
 // which must not import each other.
 var apiLayers = []string{
-	"coordinator/api", "routes", "coordinator/api/live", "coordinator/api/page", "coordinator/api/provformat",
-	"coordinator/api/response", "coordinator/api/request", "coordinator/api/httperror", "coordinator/api/route",
+	"coordinator/api", "coordinator/api/opus", "routes", "coordinator/api/live", "coordinator/api/page",
+	"coordinator/api/provformat", "coordinator/api/response", "coordinator/api/request", "coordinator/api/httperror",
+	"coordinator/api/route",
 }
 
 // isLeaf reports whether a package is in the lowest layer.

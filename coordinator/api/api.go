@@ -6,6 +6,7 @@
 //	       /sync, /descriptor                     DALI and DataLink
 //	rest   /api/v1                                JSON for the command line and portals
 //	prov   /provsap, /id, /prov, /ns              provenance
+//	opus   /opus                                  the answers of OPUS, Consort's predecessor
 //	sites  /sites/v1                              agents
 //
 // A request passes the middleware in the order of New. Package request reads what clients send, package response sends
@@ -66,6 +67,8 @@ type Config struct {
 	AddApplicationUser func(context.Context, auth.Principal) error
 	// Origins are those of the pages that may call the APIs, written as browsers send them. Default: none.
 	Origins []string
+	// Former has the routes that answer in place of a former service. Default: none.
+	Former Former
 	// Brand is the name and the logo on all pages. Default: Consort's name.
 	Brand page.Brand
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
@@ -94,6 +97,8 @@ func (c *Config) setDefaults() error {
 		}
 		c.PublicURL = strings.TrimRight(c.PublicURL, "/")
 	}
+
+	c.Former.origin = originOf(c.Former.URL)
 
 	setDefault(&c.MaxConns, 16<<10)
 	setDefault(&c.HeaderTimeout, 10*time.Second)
@@ -161,7 +166,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Server().Logger = debugLogger{cfg.Logger}
 	s.app.Server().NoDefaultServerHeader = true
 	s.app.Server().Handler = withBusyMark(allowUnknownMethods(s.app.Server().Handler))
-	s.app.Server().ExpectHandler = answerExpect(s.app.Server().Handler)
+	s.app.Server().ExpectHandler = answerExpect(s.app.Server().Handler, cfg.Former.Uploads)
 	s.app.Server().ConnState = markIdle
 
 	s.app.Use(s.handleRequest, s.allowPortals, s.checkProtocol, s.prepareAnswer, s.listNodes)
@@ -169,7 +174,7 @@ func New(cfg Config) (*Server, error) {
 	s.app.Get("/readyz", health(cfg.Ready, cfg.Notice))
 	s.app.Get(embedScript, page.SendEmbedScript)
 	s.app.Get(page.LogoPath, page.SendLogo)
-	s.app.Use(s.catchUp, s.authenticate, s.refuseCrossOrigin)
+	s.app.Use(s.checkFormer, s.catchUp, s.authenticate, s.refuseCrossOrigin)
 	for _, surface := range cfg.Routes {
 		surface.AddRoutes(s.app)
 	}

@@ -40,10 +40,14 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 		c.Set(fiber.HeaderRetryAfter, strconv.Itoa(int(f.RetryAfter.Seconds())))
 	}
 	path := c.Path()
-	if page.WantsHTML(c) {
-		if f.Challenge {
-			return page.SendLogin(c)
-		}
+	switch isFormer := s.cfg.Former.URL != "" && s.cfg.Former.has(path); {
+	case !page.WantsHTML(c):
+	case isFormer && f.Challenge:
+		return s.sendToOwnHost(c)
+	case isFormer: // the links and the style sheet of a page would be missing at that host
+	case f.Challenge:
+		return page.SendLogin(c)
+	default:
 		return page.SendError(c, f.Status, f.Message)
 	}
 	switch {

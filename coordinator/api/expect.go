@@ -16,10 +16,12 @@ var uploadRoutes = regexp.MustCompile(
 
 // answerExpect answers "Expect: 100-continue" (RFC 9110, section 10.1.1). fasthttp would let the client send the body
 // before a handler can refuse it. So an upload is tried first: its handler runs until it asks for the body.
-func answerExpect(handle fasthttp.RequestHandler) func(*fasthttp.RequestCtx) int {
+// more matches further uploads, and may be nil.
+func answerExpect(handle fasthttp.RequestHandler, more *regexp.Regexp) func(*fasthttp.RequestCtx) int {
 	return func(ctx *fasthttp.RequestCtx) int {
 		route := string(ctx.Method()) + " " + string(ctx.URI().PathOriginal())
-		if ctx.Request.Header.ContentLength() <= 0 || !uploadRoutes.MatchString(route) {
+		isUpload := uploadRoutes.MatchString(route) || more != nil && more.MatchString(route)
+		if ctx.Request.Header.ContentLength() <= 0 || !isUpload {
 			return http.StatusContinue
 		}
 		ctx.SetUserValue(request.TrialKey{}, true)

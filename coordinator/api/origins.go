@@ -32,23 +32,30 @@ const (
 	preflightLife = "600"
 )
 
-func isPortalPath(path string) bool {
-	return slices.ContainsFunc(portalPaths, func(prefix string) bool {
-		rest, ok := strings.CutPrefix(path, prefix)
-		return ok && (rest == "" || rest[0] == '/')
-	})
+func isBelow(path, prefix string) bool {
+	rest, ok := strings.CutPrefix(path, prefix)
+	return ok && (rest == "" || rest[0] == '/')
 }
 
-// isFromPortal reports whether the request is a call that a page of a listed origin may make.
+func (s *Server) isPortalPath(path string) bool {
+	return s.cfg.Former.has(path) ||
+		slices.ContainsFunc(portalPaths, func(prefix string) bool { return isBelow(path, prefix) })
+}
+
+// isFromPortal reports whether the request is a call that a page of a listed origin may make. For the routes of a former
+// service, the origin of that service counts as listed: its pages could always call them, and the proxy may hide that
+// they call their own host.
 func (s *Server) isFromPortal(c *fiber.Ctx) bool {
 	origin := c.Get(fiber.HeaderOrigin)
-	return slices.Contains(s.cfg.Origins, origin) && isPortalPath(c.Path()) && !s.isOwnOrigin(c, origin)
+	isListed := slices.Contains(s.cfg.Origins, origin) ||
+		origin != "" && origin == s.cfg.Former.origin && s.cfg.Former.has(c.Path())
+	return isListed && s.isPortalPath(c.Path()) && !s.isOwnOrigin(c, origin)
 }
 
 // allowPortals lets the pages of the listed origins read all answers, also redirects and errors. It removes their
 // cookies, so that no handler can act with the session or the links of the browser's user.
 func (s *Server) allowPortals(c *fiber.Ctx) error {
-	if len(s.cfg.Origins) == 0 || !isPortalPath(c.Path()) {
+	if len(s.cfg.Origins) == 0 && !s.cfg.Former.has(c.Path()) || !s.isPortalPath(c.Path()) {
 		return c.Next()
 	}
 	c.Vary(fiber.HeaderOrigin) // also for other callers, or a cache would give their answer to a portal

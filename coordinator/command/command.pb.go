@@ -3680,6 +3680,7 @@ type CreateJob struct {
 	Replaces      string      `protobuf:"bytes,171,opt,name=replaces,proto3" json:"replaces,omitempty"`                                 // an ended job of the same owner; the new job takes its place, also in a sweep
 	Failure       string      `protobuf:"bytes,172,opt,name=failure,proto3" json:"failure,omitempty"`                                   // the job cannot run, and is created in ERROR with this message
 	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`                 // with failure: the job or sweep whose failure is the only cause
+	IgnoredFields string      `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`  // of the request, as a text for its user; from level 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3899,6 +3900,13 @@ func (x *CreateJob) GetFailure() string {
 func (x *CreateJob) GetFailedBy() string {
 	if x != nil {
 		return x.FailedBy
+	}
+	return ""
+}
+
+func (x *CreateJob) GetIgnoredFields() string {
+	if x != nil {
+		return x.IgnoredFields
 	}
 	return ""
 }
@@ -9434,7 +9442,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x86\b\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xae\b\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -9469,7 +9477,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x03row\x18\xaa\x01 \x01(\v2\x1e.consort.command.v1.RowOfSweepR\x03row\x12\x1b\n" +
 	"\breplaces\x18\xab\x01 \x01(\tR\breplaces\x12\x19\n" +
 	"\afailure\x18\xac\x01 \x01(\tR\afailure\x12\x1c\n" +
-	"\tfailed_by\x18\xad\x01 \x01(\tR\bfailedBy\"\xd3\x04\n" +
+	"\tfailed_by\x18\xad\x01 \x01(\tR\bfailedBy\x12&\n" +
+	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\"\xd3\x04\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +

@@ -35,7 +35,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.usesImports():
+	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":
 		return LevelImports
 	case c.usesPortals():
 		return LevelPortals

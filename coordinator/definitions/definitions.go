@@ -3,10 +3,12 @@
 package definitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -258,6 +260,20 @@ func (s *Service) List(p auth.Principal) ([]*Published, error) {
 	return s.list(func(r *state.Definition) bool {
 		return !r.IsWithdrawn() && s.guard.MayReadVersion(p, r.Name, r.Version)
 	})
+}
+
+// GetFunc is Get for the current version that match accepts, also if it is withdrawn. Of several, it returns the one
+// that was published first. It reads all definitions.
+func (s *Service) GetFunc(match func(*definition.Definition) bool) (*Published, error) {
+	all, err := s.list(func(*state.Definition) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	if all = slices.DeleteFunc(all, func(e *Published) bool { return !match(e.Definition) }); len(all) == 0 {
+		return nil, ErrNotFound
+	}
+	byAge := func(a, b *Published) int { return cmp.Compare(a.Record.PublishedUs, b.Record.PublishedUs) }
+	return slices.MinFunc(all, byAge), nil
 }
 
 func (s *Service) list(wanted func(*state.Definition) bool) ([]*Published, error) {

@@ -65,6 +65,8 @@ type CreateRequest struct {
 	// Key is the idempotency key, which makes the request safe to repeat: the same key of the same user gives the
 	// same job. Empty: each request creates a job.
 	Key string
+	// Ignored are the names of fields that the request had, but that were left out. The notes of the job name them.
+	Ignored []string
 }
 
 // Created is the answer to a CreateRequest.
@@ -186,6 +188,7 @@ func (s *Service) prepare(
 		Run:                 r.Run,
 	}
 	setSettings(body, r.Values)
+	body.IgnoredFields = listIgnored(r.Ignored)
 	body.ReuseLater = r.Reuse && slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited)
 	if s.cfg.State.Level() >= command.LevelJobVersions {
 		body.CoordinatorVersion = s.cfg.Version
@@ -252,7 +255,11 @@ func (s *Service) check(
 		return nil, err
 	}
 	values, problems := d.Check(r.Parameters, requireAll)
-	references := inputReferences(d, s.ResolveLinks(ctx, d, r.Parameters))
+	resolved, deadLinks, err := s.resolveLinks(ctx, p, d, r.Parameters)
+	if err != nil {
+		return nil, err
+	}
+	references := inputReferences(d, resolved)
 	for i, u := range r.Uploads {
 		references[u.Name] = append(references[u.Name], definition.Reference{
 			Kind: definition.FromUpload, Ref: fmt.Sprint(i), Size: u.Content.Size,
@@ -261,7 +268,7 @@ func (s *Service) check(
 	inputs, found := d.CheckInputs(references, requireAll)
 	problems = append(problems, found...)
 	needs, found := d.Resources(r.Parameters)
-	problems = slices.Concat(problems, found, r.Unreadable, s.checkSettings(p, r.Values))
+	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values))
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}

@@ -69,6 +69,8 @@ type Config struct {
 	Keys      Keys
 	// Addresses returns a new list of the addresses of the cluster and its nodes; see ResolveLink. Default: none.
 	Addresses func() []string
+	// FormerLinks are further links to the files of this cluster. Default: none.
+	FormerLinks FormerLinks
 	// MaxWaiters is how many requests of one user may wait at the same time; default 1,000.
 	MaxWaiters int
 }

@@ -3,11 +3,15 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -22,44 +26,91 @@ func WithBase(ctx context.Context, base string) context.Context {
 	return context.WithValue(ctx, baseKey{}, base)
 }
 
+// FormerLinks describes the links of the routes that answer in place of a former service.
+type FormerLinks struct {
+	Path string // of these routes at this server
+	URL  string // the address that a proxy maps to Path; may be empty
+	// Reference returns "consort:<job>/…" for a link with a path below these, or "" if no file can have that link. It
+	// fails if there is no such file, or if p may not read it. Nil: there are no such routes.
+	Reference func(ctx context.Context, p auth.Principal, path string, query url.Values) (string, error)
+}
+
 // ResolveLinks returns the values of a request with ResolveLink applied to its inputs. It does not change given.
 func (s *Service) ResolveLinks(
-	ctx context.Context, d *definition.Definition, given map[string][]string,
+	ctx context.Context, p auth.Principal, d *definition.Definition, given map[string][]string,
 ) map[string][]string {
-	resolved := make(map[string][]string, len(given))
-	for name, texts := range given {
-		if in := d.Input(name); in != nil {
-			texts = slices.Clone(texts)
-			for i, text := range texts {
-				texts[i] = s.ResolveLink(ctx, in, text)
-			}
-		}
-		resolved[name] = texts
-	}
+	resolved, _, _ := s.resolveLinks(ctx, p, d, given)
 	return resolved
 }
 
+// resolveLinks is ResolveLinks, and also returns the links that lead to no file.
+func (s *Service) resolveLinks(
+	ctx context.Context, p auth.Principal, d *definition.Definition, given map[string][]string,
+) (resolved map[string][]string, problems []definition.Problem, failure error) {
+	resolved = make(map[string][]string, len(given))
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		resolved[name] = given[name]
+		in := d.Input(name)
+		if in == nil {
+			continue
+		}
+		resolved[name] = slices.Clone(given[name])
+		for i, text := range given[name] {
+			reference, err := s.referenceOfLink(ctx, p, in, text)
+			resolved[name][i] = cmp.Or(reference, text)
+			if errors.Is(err, command.ErrNotFound) || errors.Is(err, auth.ErrForbidden) ||
+				errors.Is(err, auth.ErrUnauthenticated) {
+				problems = append(problems, definition.Problem{
+					Name: in.Name, Value: command.Clip(text, 200),
+					Why: "is a link to this server, which has no such file, or you have no right to read it",
+				})
+			} else if err != nil {
+				failure = err
+			}
+		}
+	}
+	return resolved, problems, failure
+}
+
 // ResolveLink returns "consort:<job>/…" for a link to a result or input of this cluster, and any other text as it is.
-// It reads no job: the rights are checked when the reference is used.
+// The rights are checked when the reference is used. A former link that leads to no file stays, and is refused then.
 //
 // An input that takes URLs but no results keeps the link, so that the sites' policies still decide what it can get.
-func (s *Service) ResolveLink(ctx context.Context, in *definition.Input, text string) string {
+func (s *Service) ResolveLink(ctx context.Context, p auth.Principal, in *definition.Input, text string) string {
+	reference, _ := s.referenceOfLink(ctx, p, in, text)
+	return cmp.Or(reference, text)
+}
+
+// referenceOfLink returns the reference for ResolveLink, or "".
+func (s *Service) referenceOfLink(
+	ctx context.Context, p auth.Principal, in *definition.Input, text string,
+) (string, error) {
 	ref := definition.ParseReference(text)
 	if ref.Kind != definition.FromURL || in.Takes(definition.FromURL) && !in.Takes(definition.FromJob) {
-		return text
+		return "", nil
 	}
 	link, err := siteapi.ParseURL(ref.Ref)
-	if err != nil || !strings.Contains(link.Path, "/results/") && !strings.Contains(link.Path, "/parameters/") {
-		return text
+	if err != nil {
+		return "", nil
 	}
 
 	used, _ := ctx.Value(baseKey{}).(string)
+	former := s.cfg.FormerLinks
+	formerBases := []string{former.URL}
 	for _, base := range append(s.cfg.Addresses(), used) {
 		if reference := referenceAt(pathBelow(base, link)); reference != "" {
-			return reference
+			return reference, nil
+		}
+		formerBases = append(formerBases, base+former.Path)
+	}
+	for _, base := range formerBases {
+		if path := pathBelow(base, link); strings.HasPrefix(path, "/") && former.Reference != nil {
+			if reference, err := former.Reference(ctx, p, path, link.Query()); reference != "" || err != nil {
+				return reference, err
+			}
 		}
 	}
-	return text
+	return "", nil
 }
 
 // pathBelow returns the decoded path of a link below a base, or "". The scheme does not count: behind a proxy, a node

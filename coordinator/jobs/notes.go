@@ -1,9 +1,11 @@
 package jobs
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"consort/coordinator/command"
 	"consort/shared/siteapi"
 )
 
@@ -20,6 +22,9 @@ func (j *Job) Notes() []string {
 		notes = j.Attempt.GetFacts().GetNotes()
 	}
 	notes = slices.Concat(notes, j.Results.GetValueNotes())
+	if names := j.Spec.GetIgnoredFields(); names != "" {
+		notes = append(notes, "these fields were ignored, because the code does not declare them: "+names)
+	}
 	for _, in := range slices.Backward(j.Spec.GetInputs()) {
 		if missing := in.Gathering.GetMissing(); missing != "" {
 			notes = slices.Concat([]string{siteapi.InputNote + " " + in.Name + ": " + missing}, notes)
@@ -29,6 +34,22 @@ func (j *Job) Notes() []string {
 		return notes
 	}
 	return append(slices.DeleteFunc(slices.Clone(notes), isAboutInput), hiddenNotes)
+}
+
+// maxIgnored is how many ignored fields a job names.
+const maxIgnored = 50
+
+// listIgnored returns the names of ignored fields as a text of limited length.
+func listIgnored(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	var shown []string
+	for _, name := range names[:min(len(names), maxIgnored)] {
+		shown = append(shown, fmt.Sprintf("%.40q", name))
+	}
+	if len(names) > maxIgnored {
+		shown = append(shown, fmt.Sprintf("and %d more", len(names)-maxIgnored))
+	}
+	return command.Clip(strings.Join(shown, ", "), 4<<10)
 }
 
 func isAboutInput(note string) bool { return strings.HasPrefix(note, siteapi.InputNote) }

@@ -38,7 +38,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		return refusal
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
-		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion}
+		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion, IgnoredFields: c.IgnoredFields}
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}

@@ -1248,6 +1248,7 @@ type Spec struct {
 	SiteChoice         *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
 	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
 	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
+	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1337,6 +1338,13 @@ func (x *Spec) GetAsked() []*command.Input {
 		return x.Asked
 	}
 	return nil
+}
+
+func (x *Spec) GetIgnoredFields() string {
+	if x != nil {
+		return x.IgnoredFields
+	}
+	return ""
 }
 
 func (x *Spec) GetFormerLogs() []*command.LogFile {
@@ -4441,7 +4449,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x83\x04\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xab\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -4453,7 +4461,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vsite_choice\x18\x06 \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12/\n" +
 	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\x120\n" +
-	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\x12=\n" +
+	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\x12&\n" +
+	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
 	"formerLogs\"C\n" +
 	"\fGatheredPart\x123\n" +

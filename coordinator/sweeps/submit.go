@@ -106,7 +106,7 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 		return nil, err
 	}
 	e := &expansion{reader: reader{definition: published.Definition, files: r.Files}, service: s, caller: p}
-	e.resolveLink = func(in *definition.Input, text string) string { return s.cfg.Jobs.ResolveLink(ctx, in, text) }
+	e.resolveLink = func(in *definition.Input, text string) string { return s.cfg.Jobs.ResolveLink(ctx, p, in, text) }
 	asked, err := e.expand(ctx, r)
 	if err != nil {
 		return nil, err

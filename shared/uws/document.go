@@ -62,7 +62,11 @@ type Result struct {
 	Href     string // absolute URL
 	MimeType string // omitted if empty
 	Size     int64  // bytes; omitted if negative
+	More     []Extra
 }
+
+// Extra is an attribute or element without a namespace that UWS does not define. Its name must be valid in XML.
+type Extra struct{ Name, Value string }
 
 // ErrorType is the type of an error: whether it can help to run the same job again.
 type ErrorType string
@@ -83,6 +87,8 @@ type ErrorSummary struct {
 // JobInfo has information that UWS does not define. It is written as elements of InfoNamespace in jobInfo. Zero fields
 // are omitted.
 type JobInfo struct {
+	First []Extra // elements before all others
+
 	Definition           string    // name@version
 	Site                 string    // of the current or last attempt
 	Epoch                uint64    // number of that attempt, from 1

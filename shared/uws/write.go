@@ -112,6 +112,9 @@ func appendResults(dst []byte, xmlns string, rs []Result) []byte {
 		if r.MimeType != "" {
 			dst = appendAttr(dst, "mime-type", r.MimeType)
 		}
+		for _, extra := range r.More {
+			dst = appendAttr(dst, extra.Name, extra.Value)
+		}
 		dst = append(dst, "/>"...)
 	}
 	return append(dst, "</uws:results>"...)
@@ -138,6 +141,9 @@ func appendInfo(dst []byte, i *JobInfo) []byte {
 		return dst
 	}
 	dst = append(dst, `<uws:jobInfo xmlns:fed="`+InfoNamespace+`">`...)
+	for _, extra := range i.First {
+		dst = appendTagged(dst, "", extra.Name, extra.Value)
+	}
 	dst = appendInfoElement(dst, "definition", i.Definition)
 	dst = appendInfoElement(dst, "site", i.Site)
 	if i.Epoch > 0 {

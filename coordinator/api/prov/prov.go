@@ -50,10 +50,15 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 
 // getProvenance answers a ProvSAP request.
 func (h *Handlers) getProvenance(c *fiber.Ctx) error {
-	form, err := readForm(c)
+	form, err := ReadForm(c)
 	if err != nil {
 		return err
 	}
+	return h.Answer(c, form, request.Base(c)+c.Path())
+}
+
+// Answer answers the ProvSAP request with the parameters of a form. address is that of the service, for the next page.
+func (h *Handlers) Answer(c *fiber.Ctx, form *request.Form, address string) error {
 	q, err := parseQuery(form, c.Get(fiber.HeaderAccept))
 	if err != nil {
 		return err
@@ -84,7 +89,7 @@ func (h *Handlers) getProvenance(c *fiber.Ctx) error {
 		answer.Truncated = true
 	}
 	if answer.Truncated {
-		setOverflowHeaders(c, form, answer.Next)
+		setOverflowHeaders(c, address, form, answer.Next)
 		if err := markTruncated(graph, answer.Focus); err != nil {
 			return err
 		}
@@ -124,7 +129,7 @@ func (h *Handlers) sendCrate(c *fiber.Ctx, q *query) error {
 }
 
 // setOverflowHeaders marks an answer as truncated. It links to the next page if there is one.
-func setOverflowHeaders(c *fiber.Ctx, form *request.Form, next string) {
+func setOverflowHeaders(c *fiber.Ctx, address string, form *request.Form, next string) {
 	c.Set(userapi.OverflowHeader, "OVERFLOW")
 	if next == "" {
 		return
@@ -135,7 +140,7 @@ func setOverflowHeaders(c *fiber.Ctx, form *request.Form, next string) {
 			values[strings.ToUpper(name)] = given
 		}
 	}
-	c.Append(fiber.HeaderLink, fmt.Sprintf(`<%s%s?%s>; rel="next"`, request.Base(c), c.Path(), values.Encode()))
+	c.Append(fiber.HeaderLink, fmt.Sprintf(`<%s?%s>; rel="next"`, address, values.Encode()))
 }
 
 // truncated is the attribute that marks a truncated answer.
@@ -214,20 +219,9 @@ func (h *Handlers) getVocabulary(c *fiber.Ctx) error {
 	return c.Send(prov.Vocabulary())
 }
 
-// readForm reads the parameters of both the query and the body (DALI 1.1, section 3.1).
-func readForm(c *fiber.Ctx) (*request.Form, error) {
-	form, err := request.ParseForm(c, request.Limits{Form: 256 << 10, Value: 16 << 10}, nil)
-	if err != nil {
-		return nil, err
-	}
-	query, err := request.Query(c)
-	if err != nil {
-		return nil, err
-	}
-	for name, value := range query.All() {
-		form.Add(name, value)
-	}
-	return form, nil
+// ReadForm reads the parameters of a ProvSAP request.
+func ReadForm(c *fiber.Ctx) (*request.Form, error) {
+	return request.ParseFormAndQuery(c, request.Limits{Form: 256 << 10, Value: 16 << 10}, nil)
 }
 
 // maxIDs is the maximum number of nodes that one request can name.

@@ -91,7 +91,7 @@ func (h *Handlers) listTables(c *fiber.Ctx) error {
 
 // readModel reads MODEL. The default is IVOA, because the names of the tables come from its model.
 func readModel(c *fiber.Ctx) (prov.Model, error) {
-	form, err := readForm(c)
+	form, err := ReadForm(c)
 	if err != nil {
 		return "", err
 	}
@@ -134,7 +134,7 @@ func (h *Handlers) getTable(c *fiber.Ctx) error {
 
 	truncated := answer.Truncated || q.noRecords
 	if truncated {
-		setOverflowHeaders(c, q.form, answer.Next)
+		setOverflowHeaders(c, request.Base(c)+c.Path(), q.form, answer.Next)
 	}
 	graph := answer.Graph
 	if q.noRecords {
@@ -162,7 +162,7 @@ type tableQuery struct {
 }
 
 func readTableQuery(c *fiber.Ctx) (*tableQuery, error) {
-	form, err := readForm(c)
+	form, err := ReadForm(c)
 	if err != nil {
 		return nil, err
 	}

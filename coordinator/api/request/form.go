@@ -26,6 +26,8 @@ type Limits struct {
 
 	// Document is the name of a part that is a field even if it has a file name.
 	Document string
+	// AsSent leaves the fields as they were sent: names that differ in case are different, and UPLOAD is like any other.
+	AsSent bool
 }
 
 // FormLimits returns the limits for forms that create or change jobs.
@@ -50,15 +52,30 @@ type Form struct {
 	Files  []jobs.Upload // their Name is the input that the file is for
 
 	spelling map[string]string // lower case to key of Values
+	asSent   bool              // see Limits
 }
 
 func newForm() *Form {
 	return &Form{Values: map[string][]string{}, spelling: map[string]string{}}
 }
 
+// emptyForm returns the form into which a request is read.
+func (l Limits) emptyForm() *Form {
+	f := newForm()
+	f.asSent = l.AsSent
+	return f
+}
+
+func (f *Form) fold(name string) string {
+	if f.asSent {
+		return name
+	}
+	return strings.ToLower(name)
+}
+
 // Add adds a value.
 func (f *Form) Add(name, value string) {
-	folded := strings.ToLower(name)
+	folded := f.fold(name)
 	key, known := f.spelling[folded]
 	if !known {
 		key = name
@@ -69,7 +86,7 @@ func (f *Form) Add(name, value string) {
 
 // TakeAll removes a parameter and returns its values.
 func (f *Form) TakeAll(name string) []string {
-	folded := strings.ToLower(name)
+	folded := f.fold(name)
 	key, known := f.spelling[folded]
 	if !known {
 		return nil
@@ -100,7 +117,7 @@ func ParseForm(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
 	header := strings.Clone(c.Get(fiber.HeaderContentType))
 	if header == "" {
 		if c.Context().Request.Header.ContentLength() <= 0 && !isChunked(c) {
-			return newForm(), nil
+			return limits.emptyForm(), nil
 		}
 		return nil, unsupported("a request with a body needs a Content-Type")
 	}
@@ -120,6 +137,22 @@ func ParseForm(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
 		return parseMultipart(c, params["boundary"], limits, store)
 	}
 	return nil, unsupported("send parameters as application/x-www-form-urlencoded or multipart/form-data")
+}
+
+// ParseFormAndQuery is ParseForm, and adds the parameters of the query (DALI 1.1, section 3.1).
+func ParseFormAndQuery(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
+	query, err := Query(c)
+	if err != nil {
+		return nil, err
+	}
+	form, err := ParseForm(c, limits, store)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range query.All() {
+		form.Add(name, value)
+	}
+	return form, nil
 }
 
 func isChunked(c *fiber.Ctx) bool { return c.Context().Request.Header.ContentLength() == -1 }
@@ -145,7 +178,7 @@ func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := newForm()
+	f := limits.emptyForm()
 	for name, value := range pairs.All() {
 		f.Add(name, value)
 	}
@@ -160,6 +193,9 @@ var (
 
 // resolveUploads applies the parameter UPLOAD.
 func (p *formReader) resolveUploads(ctx context.Context) error {
+	if p.limits.AsSent {
+		return nil
+	}
 	for _, value := range p.form.TakeAll("UPLOAD") {
 		name, from, ok := strings.Cut(value, ",")
 		if !ok || !validTableName.MatchString(name) || !hasScheme.MatchString(from) {

@@ -62,7 +62,7 @@ func parseMultipart(c *fiber.Ctx, boundary string, limits Limits, store Store) (
 	}
 
 	p := &formReader{
-		form: newForm(), limits: limits, store: store, assigned: map[int]bool{},
+		form: limits.emptyForm(), limits: limits, store: store, assigned: map[int]bool{},
 		fieldLimit: &fieldLimiter{r: body, left: limits.Form + headerAllowance},
 	}
 

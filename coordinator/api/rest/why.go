@@ -114,7 +114,7 @@ func (h *Handlers) checkJob(c *fiber.Ctx) error {
 	if published.Closed != "" {
 		return &httperror.Error{Status: http.StatusForbidden, Code: "closed", Message: published.Closed}
 	}
-	r.Parameters = h.Jobs.ResolveLinks(request.Context(c), published.Definition, r.Parameters)
+	r.Parameters = h.Jobs.ResolveLinks(request.Context(c), p, published.Definition, r.Parameters)
 	answers := h.siteAnswers(p, jobs.Plan(p, published, r))
 	for _, doubt := range doubts {
 		answers.Warnings = append(answers.Warnings, doubt.Error())

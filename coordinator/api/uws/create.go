@@ -49,13 +49,11 @@ func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref st
 
 	uploads := h.Jobs.Uploads(p)
 	defer uploads.Release()
-	if err := h.checkLength(c, uploads, ref); err != nil {
-		return target{}, err
-	}
-	form, err := readForm(c, request.FormLimits(), uploads)
+	form, ignored, err := h.readJobForm(c, uploads, ref)
 	if err != nil {
 		return target{}, err
 	}
+	r.Ignored = ignored
 	if r.Run, err = shallRun(form, ref); err != nil {
 		return target{}, err
 	}
@@ -70,26 +68,31 @@ func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref st
 	if err != nil {
 		return target{}, err
 	}
-	linkEarlierJob(c, created.Earlier)
+	h.linkEarlierJob(c, created.Earlier)
 	linkRetracted(c, created.Retracted)
 	warnAboutValues(c, created.Doubts)
 	if published, err := h.Definitions.Get(ref); err == nil && published.Record.Notice() != "" {
 		c.Set(userapi.DeprecatedHeader, "true")
 	}
-	return target{p, name, created.ID, jobURL(c, name, created.ID)}, nil
+	return target{p, name, created.ID, h.jobURL(c, name, created.ID)}, nil
 }
 
 // maxWarnings limits the headers of an answer. The notes of the job have all warnings.
 const maxWarnings = 3
 
-// checkLength refuses a form for a job of a definition if its length shows that its files are too large.
-func (h *Handlers) checkLength(c *fiber.Ctx, uploads *jobs.Uploads, ref string) error {
+// readJobForm reads a form for a job of a definition, unless its length shows that its files are too large.
+func (h *Handlers) readJobForm(
+	c *fiber.Ctx, uploads *jobs.Uploads, ref string,
+) (form *request.Form, ignored []string, err error) {
 	published, err := h.Definitions.Get(ref)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	ofFiles, withFolder := request.JobFileBytes(c)
-	return uploads.CheckTotal(published.Definition, ofFiles, withFolder)
+	if err := uploads.CheckTotal(published.Definition, ofFiles, withFolder); err != nil {
+		return nil, nil, err
+	}
+	return h.Dialect.ReadForm(c, published.Definition, uploads)
 }
 
 // warnAboutValues adds a header for each value that was accepted although it looks wrong.
@@ -113,9 +116,9 @@ func takeReuse(f *request.Form) (bool, error) {
 }
 
 // linkEarlierJob adds a link to a completed job with the same request, if there is one.
-func linkEarlierJob(c *fiber.Ctx, earlier *state.Job) {
+func (h *Handlers) linkEarlierJob(c *fiber.Ctx, earlier *state.Job) {
 	if earlier != nil {
-		url := jobURL(c, earlier.Definition, earlier.Id)
+		url := h.jobURL(c, earlier.Definition, earlier.Id)
 		c.Response().Header.Add(fiber.HeaderLink, fmt.Sprintf(`<%s>; rel="%s"`, url, userapi.RelComputed))
 	}
 }
@@ -131,25 +134,9 @@ func linkRetracted(c *fiber.Ctx, retracted []string) {
 	}
 }
 
-// readForm reads the parameters of both the body and the query. UWS allows PHASE=RUN in the query.
-func readForm(c *fiber.Ctx, limits request.Limits, store request.Store) (*request.Form, error) {
-	query, err := request.Query(c)
-	if err != nil {
-		return nil, err
-	}
-	form, err := request.ParseForm(c, limits, store)
-	if err != nil {
-		return nil, err
-	}
-	for name, value := range query.All() {
-		form.Add(name, value)
-	}
-	return form, nil
-}
-
 // readShortForm reads a form with a few short fields and without files.
 func readShortForm(c *fiber.Ctx) (*request.Form, error) {
-	return readForm(c, request.Limits{Form: 64 << 10, Value: 4 << 10}, nil)
+	return request.ParseFormAndQuery(c, request.Limits{Form: 64 << 10, Value: 4 << 10}, nil)
 }
 
 // takeRun reads PHASE of a new job. RUN starts the job at once.

@@ -18,7 +18,7 @@ import (
 // each input or parameter that a column fills. An empty table has these columns, because a reference to a missing ID
 // would make the document invalid.
 func (h *Handlers) getDescriptor(c *fiber.Ctx) error {
-	ref, err := readListRef(c)
+	ref, err := h.readListRef(c)
 	if err != nil {
 		return err
 	}

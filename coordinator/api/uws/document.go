@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gofiber/fiber/v2"
+
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
@@ -19,12 +21,10 @@ import (
 // maxInline is the maximum length in bytes of a value in the job document. Longer values are links.
 const maxInline = 4 << 10
 
-// jobDocument returns the UWS document of a job. url is the address of the job.
-func (h *Handlers) jobDocument(j *jobs.Job, url string) *uws.Job {
+// document returns the UWS document of a job. url is the address of the job.
+func (h *Handlers) document(c *fiber.Ctx, j *jobs.Job, url string) (*uws.Job, error) {
 	d := &uws.Job{
-		ID:                j.Id,
 		RunID:             j.Label,
-		OwnerID:           j.Owner,
 		Phase:             uws.Phase(j.Phase),
 		CreationTime:      timeOf(j.CreatedUs),
 		StartTime:         timeOf(j.StartedUs),
@@ -38,7 +38,17 @@ func (h *Handlers) jobDocument(j *jobs.Job, url string) *uws.Job {
 	if d.Phase == uws.Error {
 		d.Error = errorSummary(j.Failure)
 	}
-	return d
+	d.ID, d.OwnerID = h.Dialect.Names(j.Job)
+	return d, h.Dialect.Translate(c, j, url, d)
+}
+
+// ReadDocument returns the document of the job that a request is about.
+func (h *Handlers) ReadDocument(c *fiber.Ctx) (*uws.Job, error) {
+	j, t, err := h.readJob(c)
+	if err != nil {
+		return nil, err
+	}
+	return h.document(c, j, t.url)
 }
 
 func errorSummary(f *state.Failure) *uws.ErrorSummary {

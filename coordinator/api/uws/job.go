@@ -39,8 +39,12 @@ func (h *Handlers) getJob(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	document, err := h.document(c, j, t.url)
+	if err != nil {
+		return err
+	}
 	const usualSize = 1536 // bytes
-	return sendXML(c, uws.AppendJob(make([]byte, 0, usualSize), h.jobDocument(j, t.url)))
+	return h.sendXML(c, uws.AppendJob(make([]byte, 0, usualSize), document))
 }
 
 func waitTimeout(w uws.Wait) time.Duration {
@@ -82,7 +86,7 @@ func (h *Handlers) deleteAndRedirect(c *fiber.Ctx, t target) error {
 	if err := h.Jobs.Delete(request.Context(c), t.Principal, t.list, t.id); err != nil {
 		return err
 	}
-	return response.SeeOther(c, listURL(c, t.list))
+	return response.SeeOther(c, h.Dialect.ListURL(c, t.list))
 }
 
 func (h *Handlers) postPhase(c *fiber.Ctx) error {

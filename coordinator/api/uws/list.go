@@ -33,7 +33,7 @@ func (h *Handlers) getList(c *fiber.Ctx) error {
 		return err
 	}
 
-	p := newPager(h.Jobs, request.Principal(c), name, filter, listURL(c, name))
+	p := h.newPager(request.Principal(c), name, filter, h.Dialect.ListURL(c, name))
 	ctx := request.Context(c)
 	// The first page is read before the status is sent, so that an error can have its own status.
 	document, err := p.next(ctx, uws.AppendJobListStart(nil))
@@ -41,16 +41,17 @@ func (h *Handlers) getList(c *fiber.Ctx) error {
 		return err
 	}
 	if p.done {
-		return sendXML(c, uws.AppendJobListEnd(document))
+		return h.sendXML(c, uws.AppendJobListEnd(document))
 	}
 	return response.Stream(c, uws.ContentType, func(w *bufio.Writer, flush func() error) {
-		p.stream(ctx, document, w, flush)
+		p.stream(ctx, h.Dialect.Start(document), w, flush)
 	})
 }
 
 // pager writes a list page by page.
 type pager struct {
 	jobs      *jobs.Service
+	dialect   Dialect
 	principal auth.Principal
 	query     jobs.Query
 	left      int // jobs that are still to be sent; negative: no limit
@@ -58,7 +59,7 @@ type pager struct {
 	done      bool
 }
 
-func newPager(service *jobs.Service, p auth.Principal, name string, f uws.Filter, base string) *pager {
+func (h *Handlers) newPager(p auth.Principal, name string, f uws.Filter, base string) *pager {
 	q := jobs.Query{Definition: name, After: f.After}
 	for _, phase := range f.Phases {
 		q.Phases = append(q.Phases, string(phase))
@@ -67,7 +68,7 @@ func newPager(service *jobs.Service, p auth.Principal, name string, f uws.Filter
 	if f.Last > 0 {
 		left = f.Last
 	}
-	return &pager{jobs: service, principal: p, query: q, left: left, base: base}
+	return &pager{jobs: h.Jobs, dialect: h.Dialect, principal: p, query: q, left: left, base: base}
 }
 
 // next reads the next page and appends it to dst.
@@ -80,9 +81,10 @@ func (p *pager) next(ctx context.Context, dst []byte) ([]byte, error) {
 	err := p.jobs.List(ctx, p.principal, p.query, func(j *state.Job) error {
 		n++
 		p.query.Cursor = state.Cursor(j)
+		id, owner := p.dialect.Names(j)
 		dst = uws.AppendJobRef(dst, &uws.JobRef{
-			ID: j.Id, Href: p.base + request.EscapePath(j.Id), Phase: uws.Phase(j.Phase), RunID: j.Label,
-			OwnerID: j.Owner, CreationTime: timeOf(j.CreatedUs),
+			ID: id, Href: p.base + request.EscapePath(id), Phase: uws.Phase(j.Phase), RunID: j.Label,
+			OwnerID: owner, CreationTime: timeOf(j.CreatedUs),
 		})
 		return nil
 	})

@@ -19,11 +19,11 @@ import (
 )
 
 func (h *Handlers) getParameters(c *fiber.Ctx) error {
-	j, t, err := h.readJob(c)
+	document, err := h.ReadDocument(c)
 	if err != nil {
 		return err
 	}
-	return sendXML(c, uws.AppendParameters(nil, parameters(j, t.url)))
+	return h.sendXML(c, uws.AppendParameters(nil, document.Parameters))
 }
 
 // getParameter answers with the values of a parameter, one on each line, or with the file of an input.
@@ -36,9 +36,10 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	id = h.Dialect.Parameter(j.Definition, id)
 	for v := range j.Values.All() {
 		if strings.EqualFold(v.Name, id) && !v.Secret && len(v.Values) > 0 {
-			return sendText(c, strings.Join(v.Values, "\n"))
+			return SendText(c, strings.Join(v.Values, "\n"))
 		}
 	}
 
@@ -81,8 +82,8 @@ func nthInput(j *jobs.Job, name string, n int) *command.Input {
 	return nil
 }
 
-// postParameters changes parameters and inputs of a job that is PENDING (UWS 1.1, section 2.2.3.4).
-func (h *Handlers) postParameters(c *fiber.Ctx) error {
+// PostParameters changes parameters and inputs of a job that is PENDING (UWS 1.1, section 2.2.3.4).
+func (h *Handlers) PostParameters(c *fiber.Ctx) error {
 	t, err := h.changeableTarget(c)
 	if err != nil {
 		return err
@@ -93,10 +94,7 @@ func (h *Handlers) postParameters(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if err := h.checkLength(c, uploads, j.Definition+"@"+j.DefinitionVersion); err != nil {
-		return err
-	}
-	form, err := readForm(c, request.FormLimits(), uploads)
+	form, _, err := h.readJobForm(c, uploads, j.Definition+"@"+j.DefinitionVersion)
 	if err != nil {
 		return err
 	}
@@ -127,6 +125,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store 
 	if err != nil {
 		return nil, err
 	}
+	name = h.Dialect.Parameter(j.Definition, name)
 	in := j.Definition.Input(name)
 	if in == nil {
 		return request.ParseValue(c, name, request.FormLimits())

@@ -39,11 +39,11 @@ func provenanceResults() []string {
 func isLog(name string) bool { return name == "stdout" || name == "stderr" }
 
 func (h *Handlers) getResults(c *fiber.Ctx) error {
-	j, t, err := h.readJob(c)
+	document, err := h.ReadDocument(c)
 	if err != nil {
 		return err
 	}
-	return sendXML(c, uws.AppendResults(nil, results(j, t.url)))
+	return h.sendXML(c, uws.AppendResults(nil, document.Results))
 }
 
 // getResult answers with a result by its id. The job document links to an address that ends in the file's name, for

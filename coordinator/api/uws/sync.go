@@ -26,7 +26,7 @@ import (
 
 // getSync is the only GET that changes something, because DALI asks for it. So it runs a job only for programs.
 func (h *Handlers) getSync(c *fiber.Ctx) error {
-	ref, err := readListRef(c)
+	ref, err := h.readListRef(c)
 	switch {
 	case err != nil:
 		return err

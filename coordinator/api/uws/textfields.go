@@ -18,7 +18,7 @@ func (h *Handlers) getText(text func(*state.Job) string) fiber.Handler {
 		if err != nil {
 			return err
 		}
-		return sendText(c, text(j))
+		return SendText(c, text(j))
 	}
 }
 
@@ -38,7 +38,10 @@ func destructionText(j *state.Job) string {
 // quoteText is empty, because there is no estimate when a job will end.
 func quoteText(*state.Job) string { return "" }
 
-func ownerText(j *state.Job) string { return j.Owner }
+func (h *Handlers) ownerText(j *state.Job) string {
+	_, owner := h.Dialect.Names(j)
+	return owner
+}
 
 // getError answers with the error of a failed job. The status is 200, because the request itself succeeded. For a job
 // that did not fail it is 404 (DALI 1.1, section 2.1).
@@ -50,5 +53,5 @@ func (h *Handlers) getError(c *fiber.Ctx) error {
 	if uws.Phase(j.Phase) != uws.Error {
 		return httperror.NotFound("the job has no error")
 	}
-	return sendText(c, errorText(j.Failure)+"\n")
+	return SendText(c, errorText(j.Failure)+"\n")
 }

@@ -42,6 +42,8 @@ type Config struct {
 	Available func() error
 	// Started is when this node was started, for VOSI.
 	Started time.Time
+	// Dialect is for AddListRoutes. Default: that of /rest.
+	Dialect Dialect
 }
 
 // Handlers answers the requests.
@@ -58,6 +60,9 @@ func New(cfg Config) *Handlers {
 	if cfg.Available == nil {
 		cfg.Available = func() error { return nil }
 	}
+	if cfg.Dialect == nil {
+		cfg.Dialect = standard{}
+	}
 	return &Handlers{cfg}
 }
 
@@ -71,10 +76,15 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/sync/:list", h.runSync)
 	r.Get("/sync/:list/:id", h.continueSync)
 
-	r.Get("/rest/:list", h.getList)
-	r.Post("/rest/:list", h.createJob)
+	h.AddListRoutes(r, "/rest")
+}
 
-	const job = "/rest/:list/:id"
+// AddListRoutes adds the routes of the job lists below a path.
+func (h *Handlers) AddListRoutes(r fiber.Router, path string) {
+	r.Get(path+"/:list", h.getList)
+	r.Post(path+"/:list", h.createJob)
+
+	job := path + "/:list/:id"
 	r.Get(job, h.getJob)
 	r.Post(job, h.postJob)
 	r.Delete(job, h.deleteJob)
@@ -86,11 +96,11 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get(job+"/destruction", h.getText(destructionText))
 	r.Post(job+"/destruction", h.postDestruction)
 	r.Get(job+"/quote", h.getText(quoteText))
-	r.Get(job+"/owner", h.getText(ownerText))
+	r.Get(job+"/owner", h.getText(h.ownerText))
 	r.Get(job+"/error", h.getError)
 
 	r.Get(job+"/parameters", h.getParameters)
-	r.Post(job+"/parameters", h.postParameters)
+	r.Post(job+"/parameters", h.PostParameters)
 	r.Get(job+"/parameters/:name", h.getParameter)
 	r.Put(job+"/parameters/:name", h.putParameter)
 
@@ -104,7 +114,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 }
 
 // readListRef returns the reference to a definition in the path, for package definitions.
-func readListRef(c *fiber.Ctx) (string, error) {
+func (h *Handlers) readListRef(c *fiber.Ctx) (string, error) {
 	ref, err := request.Param(c, "list")
 	if err != nil {
 		return "", err
@@ -113,13 +123,13 @@ func readListRef(c *fiber.Ctx) (string, error) {
 	if len(ref) > 2*ids.MaxName || (versioned && version != ids.NewestDraft && !ids.ValidStoredVersion(version)) {
 		return "", definitions.ErrNotFound
 	}
-	return ref, nil
+	return h.Dialect.Definition(ref)
 }
 
 // readListName returns the reference to a definition in the path, and the name of the definition. A definition that the
 // caller may not use does not exist for the caller.
 func (h *Handlers) readListName(c *fiber.Ctx) (ref, name string, err error) {
-	if ref, err = readListRef(c); err != nil {
+	if ref, err = h.readListRef(c); err != nil {
 		return "", "", err
 	}
 	entry, err := h.Definitions.Find(request.Principal(c), ref)
@@ -138,7 +148,7 @@ type target struct {
 }
 
 func (h *Handlers) readTarget(c *fiber.Ctx) (target, error) {
-	ref, err := readListRef(c)
+	ref, err := h.readListRef(c)
 	if err != nil {
 		return target{}, err
 	}
@@ -146,11 +156,15 @@ func (h *Handlers) readTarget(c *fiber.Ctx) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	id, err := request.Param(c, "id")
+	name, err := request.Param(c, "id")
 	if err != nil {
 		return target{}, err
 	}
-	t := target{request.Principal(c), entry.Definition.Name, id, jobURL(c, entry.Definition.Name, id)}
+	id, err := h.Dialect.JobID(request.Context(c), name)
+	if err != nil {
+		return target{}, err
+	}
+	t := target{request.Principal(c), entry.Definition.Name, id, h.jobURL(c, entry.Definition.Name, name)}
 	if err := h.checkHidden(c, t, ref); err != nil {
 		return target{}, err
 	}
@@ -173,12 +187,14 @@ func (h *Handlers) checkHidden(c *fiber.Ctx, t target, ref string) error {
 	return nil
 }
 
-func listURL(c *fiber.Ctx, name string) string {
-	return request.Base(c) + request.EscapePath("rest", name)
+func (h *Handlers) jobURL(c *fiber.Ctx, name, id string) string {
+	return h.Dialect.ListURL(c, name) + request.EscapePath(id)
 }
 
-func jobURL(c *fiber.Ctx, name, id string) string {
-	return request.Base(c) + request.EscapePath("rest", name, id)
+// ReadJob reads the job that a request is about, and returns its address.
+func (h *Handlers) ReadJob(c *fiber.Ctx) (j *jobs.Job, url string, err error) {
+	j, t, err := h.readJob(c)
+	return j, t.url, err
 }
 
 // readJob reads the job that a request is about.
@@ -203,14 +219,14 @@ func (h *Handlers) readHead(c *fiber.Ctx) (*state.Job, target, error) {
 }
 
 // sendXML answers with a document.
-func sendXML(c *fiber.Ctx, document []byte) error {
+func (h *Handlers) sendXML(c *fiber.Ctx, document []byte) error {
 	c.Set(fiber.HeaderContentType, uws.ContentType)
-	return c.Status(http.StatusOK).Send(document)
+	return c.Status(http.StatusOK).Send(h.Dialect.Start(document))
 }
 
-// sendText answers with text. It adds no line break, because clients compare the whole text, for example with
+// SendText answers with text. It adds no line break, because clients compare the whole text, for example with
 // "COMPLETED".
-func sendText(c *fiber.Ctx, text string) error {
+func SendText(c *fiber.Ctx, text string) error {
 	c.Set(fiber.HeaderContentType, uws.PlainTextType)
 	return c.Status(http.StatusOK).SendString(text)
 }

@@ -23,7 +23,7 @@ func (h *Handlers) getCapabilities(c *fiber.Ctx) error {
 	doc.Services = []uws.Service{provformat.VOSIService(request.Base(c))}
 	for _, e := range entries {
 		doc.JobLists = append(doc.JobLists, uws.JobList{
-			URL:         listURL(c, e.Definition.Name),
+			URL:         h.Dialect.ListURL(c, e.Definition.Name),
 			SyncURL:     request.Base(c) + request.EscapePath("sync", e.Definition.Name),
 			Description: e.Definition.Title,
 		})
@@ -31,7 +31,7 @@ func (h *Handlers) getCapabilities(c *fiber.Ctx) error {
 	if request.Principal(c).Anonymous && request.GetInfo(c).CanLogin {
 		response.Challenge(c)
 	}
-	return sendXML(c, uws.AppendCapabilities(nil, doc))
+	return h.sendXML(c, uws.AppendCapabilities(nil, doc))
 }
 
 // getAvailability answers whether the service accepts jobs (VOSI 1.1, section 5).
@@ -41,5 +41,5 @@ func (h *Handlers) getAvailability(c *fiber.Ctx) error {
 		doc.Available = false
 		doc.Notes = []string{err.Error()}
 	}
-	return sendXML(c, uws.AppendAvailability(nil, doc))
+	return h.sendXML(c, uws.AppendAvailability(nil, doc))
 }

@@ -165,7 +165,7 @@ func (f *codeForm) request(a *answers) jobs.Request {
 		}
 		r.Uploads = append(r.Uploads, uploads...)
 	}
-	r.Parameters = f.Jobs.ResolveLinks(f.ctx, f.code, r.Parameters)
+	r.Parameters = f.Jobs.ResolveLinks(f.ctx, f.user, f.code, r.Parameters)
 	return r
 }
 

@@ -118,7 +118,7 @@ func (f *codeForm) readReferences(answer *inputAnswer, in *definition.Input, for
 			answer.kept = append(answer.kept, keptFile{value: text, label: label, reference: text})
 			continue
 		}
-		text = f.Jobs.ResolveLink(f.ctx, in, text)
+		text = f.Jobs.ResolveLink(f.ctx, f.user, in, text)
 		kind := definition.ParseReference(text).Kind
 		if kind == definition.FromID && !in.Takes(kind) { // the form has no field for it
 			kind = definition.FromJob
