@@ -21,10 +21,10 @@ import (
 // browserLimit is the time limit for one file of plays.
 const browserLimit = 5 * time.Minute
 
-// TestBrowser does in Chromium what users do on the web pages. The plays are in scripts/browser.
-func TestBrowser(t *testing.T) {
-	t.Parallel()
-	node := testenv.Need(t, "node", "chromium")[0]
+// needBrowser returns the program that runs plays, and their folder.
+func needBrowser(t *testing.T) (node, folder string) {
+	t.Helper()
+	node = testenv.Need(t, "node", "chromium")[0]
 	folder, err := filepath.Abs("../../../scripts/browser")
 	if err != nil {
 		t.Fatal(err)
@@ -32,6 +32,13 @@ func TestBrowser(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(folder, "node_modules")); err != nil {
 		testenv.Skip(t, "needs Playwright: run npm ci in scripts/browser")
 	}
+	return node, folder
+}
+
+// TestBrowser does in Chromium what users do on the web pages. The plays are in scripts/browser.
+func TestBrowser(t *testing.T) {
+	t.Parallel()
+	node, folder := needBrowser(t)
 	plays, err := filepath.Glob(filepath.Join(folder, "*.test.mjs"))
 	if err != nil || len(plays) == 0 {
 		t.Fatalf("no plays in %s: %v", folder, err)
