@@ -51,21 +51,25 @@ func newService(t *testing.T) (*definitions.Service, *log) {
 	return definitions.New(l, store, contents, auth.New(auth.Config{}, store.Accounts())), l
 }
 
-func TestCutNetworkNeedsItsLevel(t *testing.T) {
-	s, l := newService(t)
-	bundle, err := definition.FromFiles(map[string][]byte{"definition.toml": []byte("format = 2\nname = 'a'\n" +
-		"version = '1'\ntitle = 'A'\nresources.network = false\nrun.command = ['true']\n" +
-		"output = [{ name = 'o', main = true, file = 'o' }]")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, level := range []uint32{command.LevelSweeps, command.LevelPortals} {
-		raise := command.New(command.PrincipalLeader, &command.FeatureLevel{Level: level})
-		if _, err := command.Do(t.Context(), l, raise); err != nil {
+func TestKeysNeedTheirLevels(t *testing.T) {
+	for key, needed := range map[string]uint32{
+		"resources.network = false": command.LevelPortals, "opus.name = 'A'": command.LevelImports,
+	} {
+		s, l := newService(t)
+		bundle, err := definition.FromFiles(map[string][]byte{"definition.toml": []byte("format = 2\nname = 'a'\n" +
+			"version = '1'\ntitle = 'A'\n" + key + "\nrun.command = ['true']\n" +
+			"output = [{ name = 'o', main = true, file = 'o' }]")})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.Publish(t.Context(), bundle); (err == nil) != (level == command.LevelPortals) {
-			t.Errorf("publish at level %d: %v; want success only from level %d", level, err, command.LevelPortals)
+		for _, level := range []uint32{needed - 1, needed} {
+			raise := command.New(command.PrincipalLeader, &command.FeatureLevel{Level: level})
+			if _, err := command.Do(t.Context(), l, raise); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Publish(t.Context(), bundle); (err == nil) != (level == needed) {
+				t.Errorf("publish %s at level %d: %v; want success only from level %d", key, level, err, needed)
+			}
 		}
 	}
 }

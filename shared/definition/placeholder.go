@@ -54,8 +54,8 @@ func parseParts(s string) ([]part, error) {
 		m := placeholderPattern.FindStringSubmatch(s[i:])
 		if m == nil {
 			return nil, fmt.Errorf("%q is not a placeholder; "+
-				"supported: {param.NAME}, {input.NAME}, {resource.KEY}, {job.id}, {job.label}, {job.run_limit}, {script}; "+
-				"for a literal brace, write {{",
+				"supported: {param.NAME}, {input.NAME}, {resource.KEY}, {script}; for a literal brace, write {{; "+
+				"run.command also has {job.id}, {job.label} and {job.run_limit}",
 				clip(cutAfter(s[i:], '}')))
 		}
 		flush()

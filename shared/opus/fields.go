@@ -33,7 +33,7 @@ func (m *importer) addFields() {
 		case m.results[p.Name] != "":
 			m.addFileName(p)
 		default:
-			m.addParameter(p)
+			m.addParameter(p, "")
 		}
 	}
 	for _, g := range used.Groups {
@@ -47,7 +47,7 @@ func (m *importer) addFields() {
 		}
 	}
 
-	if m.ofKind("output") == nil { // a definition needs one
+	if len(m.ofKind("output")) == 0 { // a definition needs one
 		t := newTable("output", "output")
 		t.setText("file", "output")
 		t.setText("multiplicity", "0..1")

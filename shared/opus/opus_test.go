@@ -3,14 +3,17 @@ package opus
 import (
 	"bytes"
 	_ "embed"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/schemas"
 	"consort/shared/testenv"
@@ -21,66 +24,229 @@ var stack []byte
 
 func mustImport(t *testing.T, text []byte) (*definition.Bundle, Report) {
 	t.Helper()
-	files, report, err := Import(bytes.NewReader(text))
+	return mustConvert(t, text, Options{})
+}
+
+func mustConvert(t *testing.T, text []byte, o Options) (*definition.Bundle, Report) {
+	t.Helper()
+	code, err := Convert(text, o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := definition.FromFiles(files)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, files[definition.MainFile])
+	if code.Bundle == nil {
+		t.Fatalf("%q\n%s", code.Report, code.Files[definition.MainFile])
 	}
-	return b, report
+	return code.Bundle, code.Report
 }
 
+// description returns a job description with the elements of its RESOURCE.
+func description(elements string) []byte {
+	return []byte(`<VOTABLE><RESOURCE name="my_code" utype="` + descriptionType + `"><PARAM name="script" value="true"/>` +
+		elements + `</RESOURCE></VOTABLE>`)
+}
+
+// checkReport checks that a report has one line for each text, in this order.
 func checkReport(t *testing.T, report Report, want ...string) {
 	t.Helper()
-	text := strings.Join(report, "\n")
-	for _, line := range want {
-		if !strings.Contains(text, line) || len(report) != len(want) {
-			t.Fatalf("want %d lines, one with %q:\n%s", len(want), line, text)
+	for i := range max(len(report), len(want)) {
+		if len(report) != len(want) || !strings.Contains(report[i], want[i]) {
+			t.Fatalf("want lines with %q:\n%s", want, strings.Join(report, "\n"))
 		}
 	}
 }
 
 func TestImport(t *testing.T) {
 	b, report := mustImport(t, stack)
-	checkReport(t, report, `"Stack_Frames" became "stack-frames"`, `quote = "30"`, `type = "stacking"`,
-		`bins: default = "INDEF"`, "parameter phase is left out", "parameter PATH is left out",
-		"result became out_result", `role = "summary"`, "note can be any text")
+	checkReport(t, report, "parameter PATH is left out", "parameter bins became text", "phase is called phase_",
+		"result is called result_")
 	d := b.Definition
 	sigma := d.Parameter("sigma")
-	got := []any{d.Version, d.Aliases, d.Duration.Default.String(), d.People[0].Email, sigma.Default, string(sigma.Max),
-		sigma.Unit, d.Parameter("method").Options[1].Value, d.Parameter("note").Required, d.Input("flat").Required,
-		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1")}
-	want := []any{"2.1", []string{"Stack_Frames"}, "10m", "ada@obs.example", []string{"2.5"}, "9",
-		"mag", "median", true, false, []string{"image/fits", "text/plain"}, "stack",
-		"https://archive.example/get?id=f%201"}
+	got := []any{d.Name, d.Version, d.Aliases, d.Subtype, d.People[0].Email, sigma.Default, string(sigma.Max), sigma.Unit,
+		sigma.Group, d.Parameter("bins").Group, d.Parameter("method").Options[1].Value, d.Parameter("note").Default,
+		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1"), d.Level()}
+	want := []any{"stack-frames", "2.1", []string{"Stack_Frames"}, "stacking", "ada@obs.example", []string{"2.5"}, "9", "mag",
+		"required", "advanced", "median", []string{""},
+		[]string{"image/fits", "text/plain"}, "stack", "https://archive.example/get?id=f%201", definition.LevelImports}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 
 	for _, text := range []string{"", "<VOTABLE><RESOURCE/></VOTABLE>", "<!DOCTYPE x>" + string(stack)} {
-		if _, _, err := Import(strings.NewReader(text)); err == nil {
+		if _, err := Convert([]byte(text), Options{}); err == nil {
 			t.Errorf("%.40q was imported", text)
 		}
 	}
 }
 
+func TestDefaultsThatOPUSDidNotCheck(t *testing.T) {
+	b, report := mustImport(t, description(`<GROUP name="InputParams">
+<PARAM name="low" datatype="int" value="-1"><VALUES><MIN value="0"/><MAX value="x"/></VALUES></PARAM>
+<PARAM name="mode" value="c"><VALUES><OPTION value="a"/><OPTION value="a"/></VALUES></PARAM>
+<PARAM name="step" datatype="double" value="1.0"><VALUES><OPTION value="1"/><OPTION value="2"/></VALUES></PARAM>
+<PARAM name="erg" datatype="float" value="1e50"/><PARAM name="bins" datatype="short" value="INDEF"/></GROUP>`))
+	checkReport(t, report, "min became -1", "bins became text", `max = "x" is left out`)
+	values, problems := b.Definition.Check(nil, true)
+	want := map[string][]string{"low": {"-1"}, "mode": {"c"}, "step": {"1.0"}, "erg": {"1e50"}, "bins": {"INDEF"}}
+	if diff := cmp.Diff(want, values.Map()); diff != "" || problems != nil {
+		t.Error(diff, problems)
+	}
+	if _, problems := b.Definition.Check(want, true); problems != nil {
+		t.Errorf("a form cannot send the defaults: %v", problems)
+	}
+	for name, wrong := range map[string]string{"low": "-2", "mode": "b", "step": "3", "erg": "x", "bins": "1.5"} {
+		if _, problems := b.Definition.Check(map[string][]string{name: {wrong}}, true); problems == nil {
+			t.Errorf("%s=%s is accepted", name, wrong)
+		}
+	}
+}
+
+func TestTimeAndResources(t *testing.T) {
+	for _, c := range []struct {
+		seconds string
+		Options
+		want   string
+		report []string
+	}{
+		{"600", Options{}, "10m 1d", nil},
+		{"0", Options{}, "1d 1d", nil},
+		{"172800", Options{}, "2d 2d", nil},
+		{"", Options{}, "2m 1d", nil},
+		{"", Options{DefaultDuration: time.Minute}, "1m 1d", nil},
+		{"0", Options{MaxDuration: time.Hour}, "1h 1h", nil},
+		{"7200", Options{MaxDuration: time.Hour}, "1h 1h", []string{"jobs are stopped after 1h"}},
+		{"long", Options{}, "2m 1d", []string{"no number of seconds"}},
+	} {
+		b, report := mustConvert(t, description(`<PARAM name="executionDuration" value="`+c.seconds+`"/>`), c.Options)
+		checkReport(t, report, c.report...)
+		if got := fmt.Sprint(b.Definition.Duration.Default, " ", b.Definition.Duration.Max); got != c.want {
+			t.Errorf("%q with %+v: the default and maximum are %s, want %s", c.seconds, c.Options, got, c.want)
+		}
+	}
+
+	b, _ := mustConvert(t, description(""), Options{Memory: 500 * config.MiB, Cores: 16})
+	usual, _ := b.Definition.Resources(nil)
+	asked, problems := b.Definition.Resources(map[string][]string{
+		"resource_nodes": {"2"}, "resource_cores": {"4"}, "resource_memory": {"64 GiB"},
+	})
+	if usual.Cores != 16 || usual.MemoryBytes != 500<<20 || usual.Nodes != 1 || asked.Tasks != 2 || problems != nil {
+		t.Errorf("the defaults are %+v; a user gets %+v, %v", usual, asked, problems)
+	}
+}
+
+func TestParseMemory(t *testing.T) {
+	for text, want := range map[string]config.Size{
+		"1gb": config.GiB, "500mb": 500 * config.MiB, "4G": 4 * config.GiB, "2000": 2000 * config.MiB, "": 0, "-1g": 0, "1xb": 0,
+	} {
+		if got, err := ParseMemory(text); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
+		}
+	}
+}
+
+func TestNames(t *testing.T) {
+	b, _ := mustImport(t, description(`<GROUP name="InputParams"><PARAM name="T"/><PARAM name="t"/><PARAM name="t_"/>
+<PARAM name="runId"/><PARAM name="_n"/><PARAM name="resource_x"/><PARAM name="a-b"/></GROUP>
+<GROUP name="Generated"><GROUP name="stdout"/><GROUP name="provenance"/></GROUP>`))
+	d := b.Definition
+	for old, want := range map[string]string{
+		"T": "T", "t": "t__", "t_": "t_", "runId": "runId_", "_n": "x__n", "resource_x": "x_resource_x", "a-b": "a_b", "t__": "",
+	} {
+		if got, ok := Field(d, old); got != want || ok && OldField(d, got) != old {
+			t.Errorf("the field %s is %q, which was %q; want %q", old, got, OldField(d, got), want)
+		}
+	}
+	for old, want := range map[string]string{"stdout": "stdout_", "provenance": "x_provenance", "stdout_": ""} {
+		if got, ok := Result(d, old); got != want || ok && OldResult(d, got) != old {
+			t.Errorf("the result %s is %q, want %q", old, got, want)
+		}
+	}
+	for old, want := range map[string]string{"CountLines": "countlines", "3D__fit_": "x-3d-fit", "_": "x"} {
+		if got := DefinitionName(old); got != want {
+			t.Errorf("the code %s is %q, want %q", old, got, want)
+		}
+	}
+}
+
+func TestReportReadsTheScript(t *testing.T) {
+	_, report := mustConvert(t, description(`<PARAM name="quote" value="5"/>
+<GROUP name="InputParams"><PARAM name="text"/><PARAM name="n"/><PARAM name="phase"/></GROUP>`), Options{Script: []byte(`
+# don't read $comment
+echo "it's $obs_ids" '$quoted' \$escaped ${#text} ${JOBNAME:-none} $((n + offset)) $phase $wd $JOBID $HOME $1
+own=1; for file in *; do read -r a b <$file; echo $own$a$b $SLURM_NTASKS; done
+cat <<'END'
+$literal
+END
+cat <<END
+it's $in_document, key=$key
+END
+job_event ERROR "$last"`)})
+	checkReport(t, report, "nobody sets: JOBNAME, in_document, key, last, obs_ids, offset;", "job_event",
+		"phase is called phase_", "parameter n can be any text")
+}
+
+func TestErrorsRemain(t *testing.T) {
+	code, err := Convert(description(`<GROUP name="Generated"><GROUP name="out"><PARAM name="default" value="/data/out"/>
+</GROUP></GROUP>`), Options{})
+	if err != nil || code.Bundle != nil {
+		t.Fatalf("%v, %v; want files without a bundle", code, err)
+	}
+	checkReport(t, code.Report, "correct this by hand")
+}
+
+func TestFirstLayout(t *testing.T) {
+	b, _ := mustImport(t, description(`<GROUP name="Used"><PARAM name="in" value="7"><LINK href="https://a.example/$ID/$ID.fits"/>
+</PARAM></GROUP><GROUP name="Generated"><PARAM name="out" value="./a.txt" xtype="text/plain"/></GROUP>`))
+	if in, out := b.Definition.Input("in"), b.Definition.Main(); in.URLOf(in.Default) != "https://a.example/7/7.fits" ||
+		out.File != "a.txt" || out.ContentType != "text/plain" {
+		t.Errorf("got %+v and %+v, want the address, the file and its type", in, out)
+	}
+}
+
 func TestExportAndImportAgain(t *testing.T) {
-	first, _ := mustImport(t, bytes.ReplaceAll(stack, []byte("result"), []byte("summary")))
-	text, _, err := Export(first)
+	first, _ := mustImport(t, stack)
+	if text, report, err := Export(first); err != nil || report != nil || !bytes.Equal(text, stack) {
+		t.Fatalf("want the original: %v, %v\n%s", err, report, text)
+	}
+
+	for _, name := range []string{ScriptFile, definition.MainFile} {
+		files := first.Contents()
+		files[name] = append([]byte("# edited\n"), files[name]...)
+		edited, err := definition.FromFiles(files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _, err := Export(edited)
+		if err != nil || bytes.Equal(text, stack) {
+			t.Fatalf("%v; want a new description after a change of %s", err, name)
+		}
+		second, _ := mustImport(t, text)
+		essence := func(b *definition.Bundle) []any {
+			d := b.Definition
+			return []any{d.Description, d.People, d.Parameters[:3], d.Inputs, d.Outputs, d.Run, b.File(ScriptFile),
+				d.Opus.Name, d.Opus.Fields, d.Opus.Results}
+		}
+		if diff := cmp.Diff(essence(edited), essence(second)); diff != "" {
+			t.Error(diff)
+		}
+		schemas.Validate(t, schemas.VOTable, text)
+	}
+}
+
+func TestDescribe(t *testing.T) {
+	b, _ := mustConvert(t, stack, Options{OldName: "Stack", Script: []byte("echo new\r\n")})
+	d, err := Describe(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, _ := mustImport(t, text)
-	essence := func(b *definition.Bundle) []any {
-		d := b.Definition
-		return []any{d.Description, d.People, d.Parameters, d.Inputs[0], d.Outputs, d.Run, b.File(scriptFile)}
-	}
-	if diff := cmp.Diff(essence(first), essence(second)); diff != "" {
+	got := []any{d.Attributes["name"], d.Attributes["script"], d.Attributes["quote"], d.Parameters[0], d.Parameters[7].Name,
+		d.Parameters[3].Attributes["datatype"], d.Used[1].Attributes["url"], d.Generated[0].Attributes["default"]}
+	want := []any{"Stack", "echo new\n", "30", Entry{"sigma", map[string]string{
+		"datatype": "xs:double", "required": "true", "default": "2.5", "unit": "mag", "ucd": "stat.stdev", "utype": "",
+		"annotation": "Limit", "min": "1", "max": "9", "options": "",
+	}}, "phase", "xs:integer", "https://archive.example/get?id=$ID", "stack.txt"}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	schemas.Validate(t, schemas.VOTable, text)
 }
 
 func TestExportedScriptRuns(t *testing.T) {
@@ -110,10 +276,10 @@ command = ["sh", "{script}", "it's={param.text}", ["-u", "{param.unset}"], { whe
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkReport(t, report, "title, resources", "max_length", "parameter key is left out", "table.bin is left out")
+	checkReport(t, report, "title, resources", "max_length", "table.bin is left out", "parameter key is left out")
 
 	again, _ := mustImport(t, text)
-	cmd := exec.Command("bash", "-ec", string(again.File(scriptFile).Data))
+	cmd := exec.Command("bash", "-ec", string(again.File(ScriptFile).Data))
 	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=/usr/bin:/bin", "text=a $(id)", "on=true", "off=false", "data=mine"}
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "mine"), []byte("input"), 0o600); err != nil {
 		t.Fatal(err)
@@ -127,12 +293,9 @@ func FuzzImport(f *testing.F) {
 	f.Add(stack)
 	f.Add(bytes.ReplaceAll(stack, []byte(`"multiplicity" value="*"`), []byte(`"multiplicity" value="some"`)))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		files, report, err := Import(bytes.NewReader(text))
-		if err != nil {
-			return
-		}
-		if _, err := definition.FromFiles(files); err != nil && !strings.Contains(strings.Join(report, ""), "by hand") {
-			t.Errorf("the report does not have the error %v", err)
+		code, err := Convert(text, Options{})
+		if err == nil && code.Bundle == nil && !strings.Contains(code.Report[0], "by hand") {
+			t.Errorf("the report does not begin with the error: %q", code.Report)
 		}
 	})
 }

@@ -53,18 +53,22 @@ func (p param) hasType(text string) bool {
 }
 
 // addParameter adds a parameter. Its default always reaches the script, because OPUS does not check it.
-func (m *importer) addParameter(p param) *table {
-	t, kind := m.addTable("parameter", p.Name, m.fields[p.Name]), p.kind()
-	t.args = []string{t.old + "=", t.old + "={param." + t.name + "}"}
-	if !kind.Textual() {
+// A pattern is for text, and may be empty.
+func (m *importer) addParameter(p param, pattern string) {
+	t := m.addTable("parameter", p.Name, m.fields[p.Name])
+	if !p.kind().Textual() {
 		p.Value = strings.TrimSpace(p.Value)
 	}
+	if wider := wideTypes[p.kind()]; wider != "" && p.Value != "" && !p.hasType(p.Value) {
+		p.Datatype = string(wider)
+	}
 
+	kind := p.kind()
 	if !kind.Textual() && p.Value != "" && !p.hasType(p.Value) { // such as INDEF
-		m.changes.add("parameter %s became text, because its default %.60q is no %s; min and max are not checked",
-			t.name, p.Value, kind)
+		m.changes.add("parameter %s became text, because its default %.60q does not have its type; min and max are "+
+			"not checked", t.name, p.Value)
 		if p.options() == nil {
-			t.setText("pattern", regexp.QuoteMeta(p.Value)+"|"+cmp.Or(typePatterns[kind], realPattern))
+			pattern = regexp.QuoteMeta(p.Value) + "|" + typePatterns[kind]
 		}
 		kind, p.XType = definition.String, ""
 	}
@@ -73,8 +77,13 @@ func (m *importer) addParameter(p param) *table {
 		t.setText("arraysize", p.ArraySize)
 		t.set("verbatim", "true")
 	}
-	if t.set("required", "false"); p.Value != "" {
+	t.setText("pattern", pattern)
+	t.args = []string{t.old + "={param." + t.name + "}"}
+	if isFree := kind.Textual() && pattern+p.XType == "" && p.options() == nil; p.Value != "" || isFree {
 		t.set("default", quote(p.Value))
+	}
+	if t.set("required", "false"); p.Value == "" { // the argument is left out if the parameter is not set
+		t.args = slices.Insert(t.args, 0, t.old+"=")
 	}
 	if t.setText("group", "required"); p.Type == optional {
 		t.setText("group", "advanced")
@@ -97,17 +106,16 @@ func (m *importer) addParameter(p param) *table {
 	t.setText("ucd", p.UCD)
 	t.setText("utype", p.UType)
 	t.setText("description", p.Description)
-	return t
 }
 
-// Patterns for the values of a parameter that had to become text.
-const (
-	wholePattern = `[+-]?[0-9]+`
-	realPattern  = `[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eEdD][+-]?[0-9]+)?`
-)
+// wideTypes are for parameters whose default does not fit into 32 bits.
+var wideTypes = map[definition.Type]definition.Type{definition.Int: definition.Long, definition.Float: definition.Double}
 
+// typePatterns match the values of a parameter that had to become text.
 var typePatterns = map[definition.Type]string{
-	definition.Int: wholePattern, definition.Long: wholePattern, definition.Boolean: `(?i:true|false|yes|no|on|off|[tfyn01])`,
+	definition.Long:    `[+-]?[0-9]+`,
+	definition.Double:  `[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eEdD][+-]?[0-9]+)?`,
+	definition.Boolean: `(?i:true|false|yes|no|on|off|[tfyn01])`,
 }
 
 // setLimit sets min or max. beyond is the sign of a comparison with a value that is outside of it.
@@ -153,5 +161,5 @@ func (m *importer) addFileName(p param) {
 		pattern = strings.Join(options, "|")
 	}
 	p.Values = nil
-	m.addParameter(p).setText("pattern", pattern)
+	m.addParameter(p, pattern)
 }

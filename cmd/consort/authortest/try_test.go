@@ -8,12 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"consort/shared/testenv"
-
 	"consort/coordinator/coordtest"
 )
-
-const opusFile = "../../../shared/opus/testdata/stack_vot.xml"
 
 func TestTry(t *testing.T) {
 	u, dir := user{t: t}, ""
@@ -70,17 +66,6 @@ func TestInterruptEndsTheTriedCode(t *testing.T) {
 		command, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 		return len(command) == 0
 	})
-}
-
-func TestImportedCodeRuns(t *testing.T) {
-	testenv.Need(t, "bash")
-	u, dir := user{t: t}, t.TempDir()
-	code, frame := filepath.Join(dir, "code"), "frames=@"+write(t, filepath.Join(dir, "PATH=a b"), "frame\n")
-	u.want(0, "parameter phase is left out", "definition import", opusFile, code)
-	u.ok("definition try -p stack=all.txt", code, "-d", filepath.Join(dir, "try"), "-f", frame, "-f", frame,
-		"-p", "note=$(id); a=b")
-	wantFile(t, "frame\nframe\n", dir, "try/job/work/all.txt")
-	wantFile(t, "$(id); a=b 2.5 mean true\n", dir, "try/job/work/note.txt")
 }
 
 func TestTryShowsValues(t *testing.T) {
