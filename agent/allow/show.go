@@ -82,7 +82,8 @@ func requests(d *definition.Definition, hidden []string) []string {
 				all = append(all, fmt.Sprintf("the input %s from addresses that users choose; fetch.urls limits them", in.Name))
 			}
 			if source == definition.FromID && in.AsText {
-				all = append(all, fmt.Sprintf("the input %s, any text; check that the code does not run it as a command", in.Name))
+				all = append(all, fmt.Sprintf("the input %s, any text; check that the code does not run it as a command",
+					in.Name))
 			} else if source == definition.FromID {
 				all = append(all, fmt.Sprintf("the input %s from %s; fetch.urls must allow it", in.Name, in.URL))
 			}

@@ -24,7 +24,8 @@ func (p *Parameter) asSent(sent, v string) string {
 		plain = plainBoolean
 	}
 	words := strings.Fields(usertext.Trim(sent))
-	if len(words) != len(strings.Fields(v)) || slices.ContainsFunc(words, func(w string) bool { return !plain.MatchString(w) }) {
+	isSpecial := func(word string) bool { return !plain.MatchString(word) }
+	if len(words) != len(strings.Fields(v)) || slices.ContainsFunc(words, isSpecial) {
 		return v
 	}
 	return strings.Join(words, " ")

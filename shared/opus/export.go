@@ -19,8 +19,8 @@ import (
 // Export converts a definition into a job description. An imported one has its old names. As long as nothing was
 // edited, it is the description that was imported.
 func Export(b *definition.Bundle) ([]byte, Report, error) {
-	if isAsImported(b) {
-		return exportOriginal(b)
+	if text, report, err := exportOriginal(b); text != nil || err != nil {
+		return text, report, err
 	}
 	var report Report
 	if err := report.addLostKeys(b); err != nil {
@@ -54,15 +54,20 @@ func isAsImported(b *definition.Bundle) bool {
 	return string(text[lastLine:]) == checksumLine(files)
 }
 
+// exportOriginal returns the description that was imported, or nil if it does not describe the definition any more.
 func exportOriginal(b *definition.Bundle) (text []byte, report Report, err error) {
+	if !isAsImported(b) {
+		return nil, nil, nil
+	}
 	if text, err = b.File(DescriptionFile).Bytes(); err != nil {
 		return nil, nil, err
 	}
-	job, err := readJob(text)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", DescriptionFile, err)
+	job, damage := readJob(text)
+	if damage != nil { // somebody has edited it
+		return nil, nil, nil
 	}
-	if sum := sha256.Sum256([]byte(withoutCR(job.param("script").Value))); hex.EncodeToString(sum[:]) != b.File(ScriptFile).SHA256 {
+	sum := sha256.Sum256([]byte(withoutCR(job.param("script").Value)))
+	if hex.EncodeToString(sum[:]) != b.File(ScriptFile).SHA256 {
 		report.add("this is the description that was imported; its script differs from %s, which runs", ScriptFile)
 	}
 	return text, report, nil

@@ -101,6 +101,7 @@ func (m *importer) addInput(g group, p param) {
 	}
 
 	usual, url := cmp.Or(g.param("default").Value, p.Value), strings.TrimSpace(g.param("url").Value)
+	m.checkDefault(t, usual)
 	isURL := func(text string) bool { return definition.ParseReference(text).Kind == definition.FromURL }
 	t.args = []string{t.old + "=", "{input." + t.name + "}"}
 	switch {

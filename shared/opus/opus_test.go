@@ -169,7 +169,8 @@ func TestNames(t *testing.T) {
 
 func TestReportReadsTheScript(t *testing.T) {
 	_, report := mustConvert(t, description(`<PARAM name="quote" value="5"/>
-<GROUP name="InputParams"><PARAM name="text"/><PARAM name="n"/><PARAM name="phase"/></GROUP>`), Options{Script: []byte(`
+<GROUP name="InputParams"><PARAM name="text" value="$HOME/a"/><PARAM name="n" value="https://a.example/b"/>
+<PARAM name="phase"/></GROUP>`), Options{Script: []byte(`
 # don't read $comment
 echo "it's $obs_ids" '$quoted' \$escaped ${#text} ${JOBNAME:-none} $((n + offset)) $phase $wd $JOBID $HOME $1
 own=1; for file in *; do read -r a b <$file; echo $own$a$b $SLURM_NTASKS; done
@@ -180,8 +181,8 @@ cat <<END
 it's $in_document, key=$key
 END
 job_event ERROR "$last"`)})
-	checkReport(t, report, "nobody sets: JOBNAME, in_document, key, last, obs_ids, offset;", "job_event",
-		"phase is called phase_", "parameter n can be any text")
+	checkReport(t, report, "nobody sets: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "stays text",
+		"job_event", "phase is called phase_", "parameter n can be any text")
 }
 
 func TestErrorsRemain(t *testing.T) {
@@ -208,9 +209,9 @@ func TestExportAndImportAgain(t *testing.T) {
 		t.Fatalf("want the original: %v, %v\n%s", err, report, text)
 	}
 
-	for _, name := range []string{ScriptFile, definition.MainFile} {
+	for _, name := range []string{ScriptFile, definition.MainFile, DescriptionFile} {
 		files := first.Contents()
-		files[name] = append([]byte("# edited\n"), files[name]...)
+		files[name] = append([]byte("# <edited\n"), files[name]...)
 		edited, err := definition.FromFiles(files)
 		if err != nil {
 			t.Fatal(err)

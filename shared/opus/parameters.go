@@ -63,6 +63,12 @@ func (m *importer) addParameter(p param, pattern string) {
 		p.Datatype = string(wider)
 	}
 
+	m.checkDefault(t, p.Value)
+	if definition.ParseReference(p.Value).Kind == definition.FromURL {
+		m.changes.add("parameter %s: OPUS would fetch the URL in its default; here it stays text. For a file, make it an input",
+			t.name)
+	}
+
 	kind := p.kind()
 	if !kind.Textual() && p.Value != "" && !p.hasType(p.Value) { // such as INDEF
 		m.changes.add("parameter %s became text, because its default %.60q does not have its type; min and max are "+
@@ -106,6 +112,13 @@ func (m *importer) addParameter(p param, pattern string) {
 	t.setText("ucd", p.UCD)
 	t.setText("utype", p.UType)
 	t.setText("description", p.Description)
+}
+
+// checkDefault reports a default that the shell of OPUS expands.
+func (m *importer) checkDefault(t *table, usual string) {
+	if reads.MatchString(usual) || strings.Contains(usual, "$(") || strings.Contains(usual, "`") {
+		m.changes.add("%s %s: the default %.60q is not expanded as in OPUS; do that in the script", t.kind, t.name, usual)
+	}
 }
 
 // wideTypes are for parameters whose default does not fit into 32 bits.

@@ -21,7 +21,7 @@ wd=$PWD jd=$_opus_own/jobdata rs=$_opus_own/results
 mkdir "$jd" "$rs" && mv run.sh script.sh "$_opus_own" && rm -f opus_vot.xml || exit
 
 for _opus_argument; do
-	if [[ $_opus_argument == *=* ]]; then
+	if [[ $_opus_argument =~ ^[A-Za-z_][A-Za-z0-9_]*= ]]; then
 		_opus_name=${_opus_argument%%=*} _opus_files=
 		printf -v "$_opus_name" %s "${_opus_argument#*=}"
 		export -n "$_opus_name"

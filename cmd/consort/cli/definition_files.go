@@ -195,7 +195,7 @@ For jdl/votable/NAME_vot.xml, the script is jdl/scripts/NAME.sh if there is one,
 			}
 			a.printConversion(code.Report)
 			if code.Bundle == nil {
-				return fmt.Errorf("the definition in %s has errors; correct them, then run: consort definition lint %[1]s", args[1])
+				return &advice{errors.New("the definition has errors"), "Correct them, then run: consort definition lint " + args[1]}
 			}
 			return nil
 		})
