@@ -18,7 +18,7 @@ import (
 
 // control is a field that all codes have.
 type control struct {
-	name, field string // in OPUS, and below /rest
+	name, field string // in OPUS, and below /rest; without a field, it is ignored
 	about       string // for forms; "": they do not offer it
 }
 
@@ -29,6 +29,7 @@ var controls = []control{
 	{"runId", setting.LabelField, "Label by which you find the job again"},
 	{"executionDuration", setting.RunLimitField, "Run limit in seconds"},
 	{"destruction", setting.DestroyField, "When the files of the job are deleted"},
+	{"uws_quote", "", "Has no effect"},
 	{"slurm_mem", memoryField, "Memory for each node, such as 500mb or 1gb"},
 	{"slurm_nodes", definition.ResourcePrefix + "nodes", "Number of nodes"},
 	{"slurm_ntasks-per-node", definition.ResourcePrefix + "cores", "Number of cores for each node"},
@@ -78,7 +79,7 @@ func translateField(code *definition.Definition, name string, sent []string) (fi
 		return field, sent, true
 	}
 	i := slices.IndexFunc(controls, func(c control) bool { return strings.EqualFold(c.name, name) })
-	if i < 0 {
+	if i < 0 || controls[i].field == "" {
 		return name, sent, false
 	}
 	field = controls[i].field

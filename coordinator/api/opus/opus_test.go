@@ -213,8 +213,8 @@ func TestDescriptions(t *testing.T) {
 
 	// A code that Bob may not use is like one that does not exist.
 	w.as("operator", coordtest.Operator).send(http.StatusNoContent, coordtest.Request{
-		Method: http.MethodPut, Path: "/api/v1/access/definition/split-table", Type: "application/json",
-		Body: strings.NewReader(`{"users": ["alice"]}`),
+		Method: http.MethodPut, Path: "/api/v1/access", Type: "application/json",
+		Body: strings.NewReader(`{"kind": "definition", "name": "split-table", "users": ["alice"]}`),
 	})
 	w.bob().wantText(w.base+"/jdl", `{"details":{},"jobnames":[]}`)
 	for _, path := range []string{"/jdl/%s", "/jdl/%s/json", "/jdl/%s/script", "/rest/%s", "/uws/%s/a1b2c3/phase"} {

@@ -56,3 +56,16 @@ func TestJobsThatRunKeepTheirPlaces(t *testing.T) {
 		}
 	}
 }
+
+func FuzzPlace(f *testing.F) {
+	f.Add(place{Key: "night-019", CreatedUs: 5, ID: "j1", AtUs: 7}.String())
+	f.Fuzz(func(t *testing.T, text string) {
+		p, err := parsePlace(text, time.Unix(1, 0))
+		if err != nil || text == "" {
+			return
+		}
+		if again, err := parsePlace(p.String(), time.Unix(2, 0)); err != nil || again != p {
+			t.Errorf("%q is %+v, but after writing it %+v, %v", text, p, again, err)
+		}
+	})
+}
