@@ -12,8 +12,9 @@ import (
 	"consort/coordinator/api/response"
 )
 
-// Former describes the routes that answer in place of a former service. A proxy maps the address of that service to them.
-// It may have another host, at which nothing else of this server can be reached, and for which browsers have no session.
+// Former describes the routes that answer in place of a former service. A proxy maps the address of that service to
+// them. It may have another host, at which nothing else of this server can be reached, and for which browsers have no
+// session.
 type Former struct {
 	Path string // with which all these routes begin; "": there are none
 	URL  string // the former address; "": callers use Path at the address of this server
@@ -46,8 +47,8 @@ func (s *Server) checkFormer(c *fiber.Ctx) error {
 	return c.Next()
 }
 
-// isAtFormerHost reports whether a request is known to have been sent to the host of the former service, and that is not
-// the host of this server. Any client can claim it, so it must give no rights.
+// isAtFormerHost reports whether a request is known to have been sent to the host of the former service, and that is
+// not the host of this server. Any client can claim it, so it must give no rights.
 func (s *Server) isAtFormerHost(c *fiber.Ctx) bool {
 	_, former, _ := strings.Cut(s.cfg.Former.origin, "://")
 	_, own, _ := strings.Cut(originOf(request.Base(c)), "://")

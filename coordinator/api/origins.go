@@ -42,9 +42,9 @@ func (s *Server) isPortalPath(path string) bool {
 		slices.ContainsFunc(portalPaths, func(prefix string) bool { return isBelow(path, prefix) })
 }
 
-// isFromPortal reports whether the request is a call that a page of a listed origin may make. For the routes of a former
-// service, the origin of that service counts as listed: its pages could always call them, and the proxy may hide that
-// they call their own host.
+// isFromPortal reports whether the request is a call that a page of a listed origin may make. For the routes of a
+// former service, the origin of that service counts as listed: its pages could always call them, and the proxy may hide
+// that they call their own host.
 func (s *Server) isFromPortal(c *fiber.Ctx) bool {
 	origin := c.Get(fiber.HeaderOrigin)
 	isListed := slices.Contains(s.cfg.Origins, origin) ||

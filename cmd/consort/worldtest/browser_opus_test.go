@@ -32,7 +32,8 @@ func TestPortalOfOpus(t *testing.T) {
 	emptyPage := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<!DOCTYPE html><title>Portal</title>")
 	})
-	listed, unlisted, proxy := httptest.NewServer(emptyPage), httptest.NewServer(emptyPage), httptest.NewUnstartedServer(nil)
+	listed, unlisted := httptest.NewServer(emptyPage), httptest.NewServer(emptyPage)
+	proxy := httptest.NewUnstartedServer(nil)
 	defer listed.Close()
 	defer unlisted.Close()
 	defer proxy.Close()

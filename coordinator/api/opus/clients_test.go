@@ -42,7 +42,8 @@ func TestPythonClient(t *testing.T) {
 			}
 			for i, want := range []string{"two parts\n", "first\n", "second\n", "out\n", "", `"activity"`, "<prov:", "<svg"} {
 				r := done.Results[i]
-				if got := guest.get(http.StatusOK, r.Href).Text(); !strings.HasPrefix(r.Href, w.base) || !strings.Contains(got, want) {
+				got := guest.get(http.StatusOK, r.Href).Text()
+				if !strings.HasPrefix(r.Href, w.base) || !strings.Contains(got, want) {
 					t.Errorf("%s at %s has %.80q, want %q at the old address", r.ID, r.Href, got, want)
 				}
 			}
@@ -88,11 +89,13 @@ func TestDataPortal(t *testing.T) {
 	for i, o := range outputs {
 		r := d.Results[i]
 		entity, _ := strings.CutPrefix(r.Href, w.base+"/store?ID=")
-		if r.Name != entity+"_"+o.Path || r.Type != "text/plain" || r.Hash != o.SHA256() || url.QueryEscape(entity) != entity {
+		if r.Name != entity+"_"+o.Path || r.Type != "text/plain" || r.Hash != o.SHA256() ||
+			url.QueryEscape(entity) != entity {
 			t.Errorf("result %+v, want a link to /store, and name, type and hash of %s", r, o.Path)
 		}
 		a := user.get(http.StatusOK, r.Href)
-		if got := a.Header.Get("Content-Disposition"); got != `attachment; filename="`+r.Name+`"` || a.Text() != string(o.Data) {
+		got := a.Header.Get("Content-Disposition")
+		if got != `attachment; filename="`+r.Name+`"` || a.Text() != string(o.Data) {
 			t.Errorf("%s is %q with %q, want the attachment %s", r.Href, got, a.Text(), r.Name)
 		}
 		other.get(http.StatusForbidden, r.Href)
@@ -122,7 +125,8 @@ func TestScript(t *testing.T) {
 	alice.get(http.StatusNotFound, first+"/results/parts")
 	a := alice.get(http.StatusOK, first+"/results/part_01")
 	link := a.Text()
-	if !strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain") || link != find(alice.read(first).Results, "part_01").Href {
+	if !strings.HasPrefix(a.Header.Get("Content-Type"), "text/plain") ||
+		link != find(alice.read(first).Results, "part_01").Href {
 		t.Fatalf("the result is %q with %v, want only its link as text/plain", link, a.Header)
 	}
 

@@ -74,7 +74,9 @@ func (dialect) ReadForm(
 }
 
 // translateField returns a field as /rest takes it. One that is not known stays as it is.
-func translateField(code *definition.Definition, name string, sent []string) (field string, values []string, known bool) {
+func translateField(
+	code *definition.Definition, name string, sent []string,
+) (field string, values []string, known bool) {
 	if field, known = opus.Field(code, name); known {
 		return field, sent, true
 	}

@@ -13,8 +13,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// importJobs imports the job a1b2c3 with results, the failed job d4e5f6 that has used one of them, and the draft 0a0b0c.
-// Their owner was alice in OPUS, but that name is in use here.
+// importJobs imports the job a1b2c3 with results, the failed job d4e5f6 that has used one of them, and the draft
+// 0a0b0c. Their owner was alice in OPUS, but that name is in use here.
 func (w *world) importJobs(public bool) (owner caller) {
 	w.T.Helper()
 	ctx, api := w.T.Context(), w.API()
@@ -28,9 +28,8 @@ func (w *world) importJobs(public bool) (owner caller) {
 		if entity != "" {
 			f.ContentType, f.FormerHash = "text/plain", "0ff"+entity
 		}
-		files = append(files, userapi.ImportFile{SHA256: f.SHA256, Size: int64(len(text)), Open: func() (io.ReadCloser, error) {
-			return io.NopCloser(strings.NewReader(text)), nil
-		}})
+		open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(text)), nil }
+		files = append(files, userapi.ImportFile{SHA256: f.SHA256, Size: int64(len(text)), Open: open})
 		return f
 	}
 	jobs := []userapi.ImportedJob{{
@@ -95,7 +94,9 @@ func TestImportedJobs(t *testing.T) {
 	d := owner.read(w.list + "/a1b2c3")
 	w.wantValues(d, "T", "2.50", "comment", "not declared")
 	w.WantWords(d.text, "<uws:jobId>a1b2c3<", "<process_id>1382<", "<uws:creationTime>2024-05-01T12:00:00")
-	want := entry{ID: "part_01", Href: w.base + "/store?ID=e00003", Type: "text/plain", Name: "e00003_part_01", Hash: "0ffe00003"}
+	want := entry{
+		ID: "part_01", Href: w.base + "/store?ID=e00003", Type: "text/plain", Name: "e00003_part_01", Hash: "0ffe00003",
+	}
 	if got := find(d.Results, "part_01"); got != want || len(d.Results) != 8 {
 		t.Errorf("the results are %+v, want eight, with %+v", d.Results, want)
 	}

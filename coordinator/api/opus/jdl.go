@@ -155,7 +155,8 @@ func descriptionObject(d *opus.Description) map[string]any {
 	for name, value := range d.Attributes {
 		object[name] = value
 	}
-	for group, entries := range map[string][]opus.Entry{"parameters": d.Parameters, "used": d.Used, "generated": d.Generated} {
+	groups := map[string][]opus.Entry{"parameters": d.Parameters, "used": d.Used, "generated": d.Generated}
+	for group, entries := range groups {
 		byName, keys := map[string]any{}, []string{}
 		for _, e := range entries {
 			byName[e.Name], keys = e.Attributes, append(keys, e.Name)

@@ -19,7 +19,9 @@ var (
 
 // Reference returns "consort:<job>/…" for the link with a path below Path and a query, or "" if no file can have such a
 // link. It fails if there is no such file, or if p may not read it.
-func Reference(ctx context.Context, service *jobs.Service, p auth.Principal, path string, query url.Values) (string, error) {
+func Reference(
+	ctx context.Context, service *jobs.Service, p auth.Principal, path string, query url.Values,
+) (string, error) {
 	path = cleanPath(path)
 	if m := storePath.FindStringSubmatch(path); m != nil {
 		return storeReference(ctx, service, p, cmp.Or(m[1], query.Get("ID"), query.Get("id")))

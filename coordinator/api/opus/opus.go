@@ -1,8 +1,8 @@
-// Package opus answers as OPUS does, Consort's predecessor, so that its clients and the links to its files keep working.
-// A proxy maps the old address to Path. docs/reference/opus.md lists the routes.
+// Package opus answers as OPUS does, Consort's predecessor, so that its clients and the links to its files keep
+// working. A proxy maps the old address to Path. docs/reference/opus.md lists the routes.
 //
-// The job lists are those of package uws in another dialect, and ProvSAP is that of package prov with other defaults. So
-// this package decides nothing about jobs or rights.
+// The job lists are those of package uws in another dialect, and ProvSAP is that of package prov with other defaults.
+// So this package decides nothing about jobs or rights.
 package opus
 
 import (
@@ -112,8 +112,8 @@ func cleanPath(path string) string {
 // base returns the base of all links.
 func (d dialect) base(c *fiber.Ctx) string { return cmp.Or(d.url, request.Base(c)+Path) }
 
-// CheckLogin refuses the login of OPUS 0.6 with two tokens. It must come before the authentication, which would only say
-// that the first token is unknown.
+// CheckLogin refuses the login of OPUS 0.6 with two tokens. It must come before the authentication, which would only
+// say that the first token is unknown.
 func CheckLogin(c *fiber.Ctx) error {
 	if auth.IsBearer(c.Get(fiber.HeaderAuthorization)) && c.Get("X-Opus-Token") != "" {
 		return fmt.Errorf("%w: Bearer with X-Opus-Token is not supported; send HTTP Basic with your name and the same "+

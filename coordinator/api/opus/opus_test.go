@@ -37,7 +37,8 @@ func TestFields(t *testing.T) {
 	a.Fail(definition.ClassUser, "no such source", siteapi.Facts{})
 	w.WantWords(alice.get(http.StatusOK, job+"/error").Text(), "no such source")
 
-	w.WantWords(alice.send(http.StatusBadRequest, coordtest.Form(w.list, "t", "10", "slurm_mem", "much")).Text(), "10", "much")
+	refusal := alice.send(http.StatusBadRequest, coordtest.Form(w.list, "t", "10", "slurm_mem", "much"))
+	w.WantWords(refusal.Text(), "10", "much")
 	var many []string
 	for i := range 900 {
 		many = append(many, fmt.Sprint(strings.Repeat("é", 100), i), "1")
@@ -74,7 +75,8 @@ func TestAddresses(t *testing.T) {
 	alice.wantText(w.base+"/store/?ID="+id+".parts.1", "first\n")
 
 	for path, want := range map[string]string{
-		"": w.URL + "/", "/": w.URL + "/", "/capabilities": w.URL + "/capabilities", "/availability/": w.URL + "/availability",
+		"": w.URL + "/", "/": w.URL + "/", "/capabilities": w.URL + "/capabilities",
+		"/availability/":                       w.URL + "/availability",
 		"/store/" + id + ".parts.1/image.fits": w.base + "/store?ID=" + id + ".parts.1",
 	} {
 		if got := alice.get(http.StatusSeeOther, w.base+path).Header.Get("Location"); got != want {
@@ -163,8 +165,8 @@ func TestProvSAP(t *testing.T) {
 	alice := w.alice()
 	job := alice.post(w.list, "PHASE", "RUN")
 	w.complete(job)
-	for _, id := range []string{coordtest.JobID(job), coordtest.JobID(job) + ".parts.2", coordtest.JobID(job) + ".summary.1"} {
-		address := w.base + "/provsap?ID=" + id
+	for _, file := range []string{"", ".parts.2", ".summary.1"} {
+		address := w.base + "/provsap?ID=" + coordtest.JobID(job) + file
 		if got := alice.get(http.StatusOK, address).Header.Get("Content-Type"); got != "image/svg+xml" {
 			t.Errorf("%s is %s, want a picture", address, got)
 		}
@@ -205,7 +207,8 @@ func TestDescriptions(t *testing.T) {
 	got := fmt.Sprint([]any{d.Name, d.Keys, d.ResultKeys, d.Parameters["t"]["datatype"], d.Parameters["t"]["max"],
 		d.Parameters["phase"]["options"], d.Used["table"]["url"], d.Generated["parts"]["default"], d.ControlKeys[0],
 		len(d.Controls) == len(d.ControlKeys)})
-	if want := "[Split_Table [T t phase upload] [summary parts] xs:integer 9 new,full file://$ID part_* runId true]"; got != want {
+	want := "[Split_Table [T t phase upload] [summary parts] xs:integer 9 new,full file://$ID part_* runId true]"
+	if got != want {
 		t.Errorf("the description has %s, want %s", got, want)
 	}
 	alice.wantText(w.base+"/jdl/Split_Table", string(readVOTable(t)))
@@ -228,7 +231,9 @@ func TestDescriptions(t *testing.T) {
 
 func TestCallers(t *testing.T) {
 	w := newWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = false })
-	for _, c := range []caller{w.as("anonymous", "anonymous"), w.as("", ""), w.as("new", "token"), w.as("bob", coordtest.Alice)} {
+	for _, c := range []caller{
+		w.as("anonymous", "anonymous"), w.as("", ""), w.as("new", "token"), w.as("bob", coordtest.Alice),
+	} {
 		c.send(http.StatusUnauthorized, coordtest.Form(w.list))
 	}
 	twoTokens := w.alice().with("Authorization", "Bearer of-a-provider", "X-Opus-Token", coordtest.Alice)

@@ -27,8 +27,8 @@ func (h *Handlers) getProvenance(c *fiber.Ctx) error {
 	return h.provSAP.Answer(c, form, h.base(c)+provformat.Path)
 }
 
-// nodeOf returns the identifier of a file for which isNewEntity. Other text stays as it is, and so does the ID of a file
-// that the caller cannot read: ProvSAP then answers as for any unknown ID.
+// nodeOf returns the identifier of a file for which isNewEntity. Other text stays as it is, and so does the ID of a
+// file that the caller cannot read: ProvSAP then answers as for any unknown ID.
 func (h *Handlers) nodeOf(c *fiber.Ctx, id string) string {
 	if !isNewEntity(id) {
 		return id

@@ -12,8 +12,8 @@ import (
 	"consort/shared/uws"
 )
 
-// A Dialect has the names, forms and documents of a service with job lists. What happens to jobs, and who may ask for it,
-// is the same in all dialects.
+// A Dialect has the names, forms and documents of a service with job lists. What happens to jobs, and who may ask for
+// it, is the same in all dialects.
 //
 // The routes of AddListRoutes have the parameters "list", "id" for a job, and "name" for one of its parameters.
 type Dialect interface {

@@ -18,8 +18,8 @@ import (
 	"consort/shared/uws"
 )
 
-// This file sorts the list of jobs. The state has its lists only in the order of creation. So the newest jobs that match
-// the filters are read and sorted, and the page says so if there are more.
+// This file sorts the list of jobs. The state has its lists only in the order of creation. So the newest jobs that
+// match the filters are read and sorted, and the page says so if there are more.
 
 const (
 	// sortedReads is how many pages of the state are read for a sorted list. Each reads at most 750 jobs.
