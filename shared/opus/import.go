@@ -98,6 +98,8 @@ func (m *importer) addHead() {
 	m.top = t
 	if !strings.EqualFold(name, m.OldName) && !m.NoAlias && definition.ValidAlias(m.OldName) {
 		t.set("aliases", "["+quote(m.OldName)+"]")
+	} else if name != m.OldName {
+		m.others.add("the code is called %s; only clients of OPUS can use the name %.60q", name, m.OldName)
 	}
 	version := cmp.Or(m.Version, strings.TrimSpace(job.param("version").Value), "1")
 	if !ids.ValidVersion(version) {
