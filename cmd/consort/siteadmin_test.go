@@ -65,12 +65,12 @@ func TestSiteAdminPageWorks(t *testing.T) {
 // testCoordinator is "consort coordinator" as a process. Every user can read its folder, which has both programs.
 type testCoordinator struct{ dir, url string }
 
-func startCoordinator(t *testing.T) *testCoordinator {
+func startCoordinator(t *testing.T, moreKeys ...string) *testCoordinator {
 	t.Helper()
 	c := &testCoordinator{dir: openDir(t, os.Getuid())}
 	testenv.Build{}.Programs(t).CopyTo(t, c.dir)
 	config := filepath.Join(c.dir, "coordinator.toml")
-	writeOwn(t, config, fmt.Sprintf(`data = "data"
+	writeOwn(t, config, strings.Join(moreKeys, "")+fmt.Sprintf(`data = "data"
 http = "127.0.0.1:0"
 sftp = "127.0.0.1:0"
 examples = true

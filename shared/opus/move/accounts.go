@@ -155,6 +155,8 @@ func (m *mover) moveApplications(ctx context.Context) error {
 			m.note("application", a.Name, "its token %q is known to everybody, and was not imported", a.Token)
 		case len(codes) == 0:
 			m.note("application", a.Name, "none of its codes exists, so its token was not imported")
+		case m.DryRun && m.groups[names[a.Token]].Name != "": // each application has a group
+			m.Applications.Kept++
 		case m.DryRun:
 			m.Applications.Added++
 		default:

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -85,7 +86,7 @@ func sampleJobs() []Job {
 		{ID: "a00003", Label: "upload", Phase: "COMPLETED", Code: Words, Owner: Ben, Values: []string{"total=n.txt"},
 			Inputs:  []File{{Entity: "e00005", Role: "text", Name: "stars.txt", Text: "Vega Deneb Altair\n"}},
 			Results: []File{{Entity: "e00006", Role: "total", Name: "n.txt", Text: "3\n"}}},
-		{ID: "a00004", Label: "of-deleted-code", Phase: "COMPLETED", Code: Retired, Owner: Ann,
+		{ID: "a00004", Label: "of-deleted-code", Phase: "COMPLETED", Code: Retired, Owner: Ben,
 			Results: []File{{Entity: "e00007", Role: "fit", Name: "fit.txt", Text: "1.5\n"}}},
 		{ID: "a00005", Label: "failed", Phase: "ERROR", Message: "Error in cut_spectrum.sh running command: ls flat.fits",
 			Code: Cut, Owner: Ann, Values: values, Results: []File{band("e00008", "1")}},
@@ -147,7 +148,8 @@ func (s *Sample) CheckLinks(t testing.TB, base string, mayRead func(User, Job) b
 				switch status, body := Get(t, u, base+link); {
 				case mayRead(u, j) && (status != http.StatusOK || body != want):
 					t.Errorf("job %s, %s for %v: %d %q; want %q", j.Label, link, u, status, body, want)
-				case !mayRead(u, j) && status != http.StatusForbidden && status != http.StatusUnauthorized:
+				case !mayRead(u, j) && status != http.StatusForbidden && status != http.StatusUnauthorized &&
+					(status != http.StatusNotFound || strings.HasPrefix(link, "/store")): // a code without access does not exist
 					t.Errorf("job %s, %s for %v: %d %q; want a refusal", j.Label, link, u, status, body)
 				}
 			}
@@ -155,7 +157,5 @@ func (s *Sample) CheckLinks(t testing.TB, base string, mayRead func(User, Job) b
 	}
 }
 
-// IsOwner says who may read the jobs of the sample. Everybody could call OPUS as a guest.
-func IsOwner(u User, j Job) bool {
-	return u == j.Owner || j.Owner == Guest && u != Visitor && u.Token != Visitor.Token
-}
+// IsOwner says who may read the jobs of the sample while owners are checked.
+func IsOwner(u User, j Job) bool { return u == j.Owner }
