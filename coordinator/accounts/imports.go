@@ -189,7 +189,10 @@ func (m *UserImport) addApplicationUser(ctx context.Context, u userapi.ImportedU
 		return outcome, nil
 	}
 	outcome.Outcome = userapi.ImportAdded
-	_, err := command.Do(ctx, m.s.cfg.Log, m.p.Command(&command.AddApplicationUser{User: name, Application: u.Application}))
+	err := m.s.propose(ctx, m.p, &command.AddApplicationUser{User: name, Application: u.Application})
+	if errors.Is(err, ErrExists) { // a group has the name of the application
+		err = errNotOfApplication
+	}
 	return outcome, err
 }
 

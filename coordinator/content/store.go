@@ -135,6 +135,15 @@ func (s *Store) checksumsPath(sum string) string { return filepath.Join(s.dir, "
 // Put stores the bytes of r, at most limit, and returns when they are durable. It fails with ErrTooLarge, ErrDiskLow,
 // or the error of ctx or r. Then nothing is stored.
 func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error) {
+	stored, err := s.PutOneOfMany(ctx, r, limit)
+	if err != nil {
+		return File{}, err
+	}
+	return stored, s.folder(stored.SHA256).sync()
+}
+
+// PutOneOfMany is Put, but the file is durable only after SyncFolders.
+func (s *Store) PutOneOfMany(ctx context.Context, r io.Reader, limit int64) (File, error) {
 	if err := s.space.checkSoft(); err != nil {
 		return File{}, err
 	}
@@ -142,7 +151,7 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error)
 	// Many files are empty, for example the standard error of most jobs. They need no new file.
 	start := bufio.NewReaderSize(r, 512)
 	if _, err := start.Peek(1); errors.Is(err, io.EOF) && s.Renew(ctx, emptySHA256) == nil {
-		return File{SHA256: emptySHA256}, s.folder(emptySHA256).sync()
+		return File{SHA256: emptySHA256}, nil
 	}
 
 	f, h, err := s.writeTemporary(ctx, start, limit)
@@ -152,8 +161,7 @@ func (s *Store) Put(ctx context.Context, r io.Reader, limit int64) (File, error)
 	if err != nil {
 		return File{}, err
 	}
-	stored := h.File()
-	return stored, s.folder(stored.SHA256).sync()
+	return h.File(), nil
 }
 
 // TempDir returns a folder for files that a request needs for a short time. It fails with ErrDiskLow.

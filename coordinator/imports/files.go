@@ -49,8 +49,19 @@ func (s *Service) MissingFiles(ctx context.Context, p auth.Principal, sums []str
 		}
 		return nil
 	})
-	// An import that was interrupted may have left the file.
-	return slices.DeleteFunc(missing, func(sum string) bool { return s.cfg.Disk.Renew(ctx, sum) == nil }), err
+	if err != nil {
+		return nil, err
+	}
+	// An import that was interrupted may have left a file, perhaps without syncing its name.
+	var left []string
+	missing = slices.DeleteFunc(missing, func(sum string) bool {
+		if s.cfg.Disk.Renew(ctx, sum) != nil {
+			return false
+		}
+		left = append(left, sum)
+		return true
+	})
+	return missing, s.cfg.Disk.SyncFolders(left)
 }
 
 // StoreFiles stores the files of a tar archive by their content, and returns when they are safe. Their names do not count.
@@ -63,7 +74,12 @@ func (s *Service) StoreFiles(ctx context.Context, p auth.Principal, archive io.R
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(writers)
 	err := readArchive(groupCtx, tar.NewReader(archive), group, stored)
-	if err = cmp.Or(group.Wait(), err); err != nil {
+	err = cmp.Or(group.Wait(), err)
+	sums := make([]string, len(stored.files))
+	for i, f := range stored.files {
+		sums[i] = f.SHA256
+	}
+	if err = cmp.Or(err, s.cfg.Disk.SyncFolders(sums)); err != nil {
 		return err
 	}
 
@@ -121,7 +137,7 @@ type heldFiles struct {
 }
 
 func (h *heldFiles) put(ctx context.Context, r io.Reader, size int64) error {
-	f, err := h.disk.Put(ctx, r, size)
+	f, err := h.disk.PutOneOfMany(ctx, r, size)
 	if err != nil {
 		return err
 	}

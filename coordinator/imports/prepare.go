@@ -150,6 +150,7 @@ func (j *preparedJob) addInputs() error {
 			continue
 		}
 		in := &command.Input{Name: f.Name, FormerId: f.FormerID, Named: j.definition.Format >= 2}
+		in.Upload = ids.ImportedUpload(j.given.Created, r.Id, fmt.Sprint(n, " ", f.SHA256))
 		if f.FileName != "" {
 			in.FileName = storedName(f.FileName)
 		}
@@ -161,7 +162,6 @@ func (j *preparedJob) addInputs() error {
 				return err
 			}
 			in.Sha256, in.Size, in.ContentType, in.FormerHash, in.FormerUrl = f.SHA256, size, f.ContentType, f.FormerHash, f.URL
-			in.Upload = ids.ImportedUpload(j.given.Created, r.Id, fmt.Sprint(n, " ", f.SHA256))
 		case f.URL != "":
 			u, err := siteapi.ParseURL(f.URL)
 			if err != nil {

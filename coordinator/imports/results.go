@@ -72,8 +72,9 @@ func (j *preparedJob) place(result string) int {
 
 func (j *preparedJob) resultFile(f *userapi.ImportedFile) (*command.File, error) {
 	declared := j.definition.Output(f.Name)
-	if declared == nil && (!ids.ValidField(f.Name) || definition.IsReservedOutput(f.Name)) {
-		return nil, problemf("%.80q cannot be the name of a result", f.Name)
+	output := f.Name
+	if declared == nil && (!ids.ValidField(output) || definition.IsReservedOutput(output)) {
+		output = j.otherResults()
 	}
 	name := f.FileName
 	if filelist.CheckPath(name) != nil {
@@ -88,16 +89,25 @@ func (j *preparedJob) resultFile(f *userapi.ImportedFile) (*command.File, error)
 		mediaType = declared.TypeOf(name)
 	}
 	return &command.File{
-		Output: f.Name, Path: name, Sha256: f.SHA256, Size: size, ContentType: cmp.Or(mediaType, definition.AnyType),
+		Output: output, Path: name, Sha256: f.SHA256, Size: size, ContentType: cmp.Or(mediaType, definition.AnyType),
 		FormerId: f.FormerID, FormerHash: f.FormerHash,
 	}, err
+}
+
+// otherResults returns the name of the collection that has the files of results whose names are not valid here.
+func (j *preparedJob) otherResults() string {
+	name := "other_results"
+	for j.definition.Output(name) != nil {
+		name += "_"
+	}
+	return name
 }
 
 // output describes the result with some files, and sorts them.
 func (j *preparedJob) output(name string, files []*command.File) (*command.Output, error) {
 	first, declared := files[0], j.definition.Output(name)
 	out := &command.Output{Id: name, ContentType: first.ContentType, Files: int64(len(files))}
-	if len(files) == 1 && (declared == nil || !declared.IsCollection()) {
+	if len(files) == 1 && name != j.otherResults() && (declared == nil || !declared.IsCollection()) {
 		out.FileName, out.Sha256, out.Size = path.Base(first.Path), first.Sha256, first.Size
 		out.FormerId, out.FormerHash = first.FormerId, first.FormerHash
 		return out, nil

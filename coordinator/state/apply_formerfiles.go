@@ -21,17 +21,34 @@ func (t *tx) formerFile(id string) *FormerFile {
 	return f
 }
 
-// addFormerFile lets the former id of a file lead to a job, unless it leads to a file already.
-func (t *tx) addFormerFile(job string, file *command.Input) {
-	if file.FormerId == "" || len(file.FormerId) > MaxFormerID {
+// visibleFormerFile returns where a former id leads, if that job has the file. Otherwise both are nil.
+func (t *tx) visibleFormerFile(id string) (*FormerFile, *Job) {
+	f := t.formerFile(id)
+	if f == nil {
+		return nil, nil
+	}
+	j := t.job(f.Job)
+	if visible, _ := f.isVisibleIn(j, t.getRecord); !visible { // an error is in t.err
+		return nil, nil
+	}
+	return f, j
+}
+
+// addFormerFile lets the former id of a file lead to a job, unless it leads to a file already. For an upload, the part is
+// the last one of the job's manifest.
+func (t *tx) addFormerFile(f *FormerFile) {
+	id := f.File.FormerId
+	if id == "" || len(id) > MaxFormerID {
 		return
 	}
-	switch first := t.formerFile(file.FormerId); {
-	case first == nil:
-	case first.Job == job && first.File.Sha256 == file.Sha256, first.Job != job && first.isVisibleIn(t.job(first.Job)):
+	if first := t.formerFile(id); first.GetJob() == f.Job { // a result comes before an upload
+		if first.File.Source == command.Input_JOB && first.File.Sha256 == f.File.Sha256 && first.Part <= f.Part {
+			return
+		}
+	} else if other, _ := t.visibleFormerFile(id); other != nil {
 		return
 	}
-	t.put(keyFormerFile(file.FormerId), &FormerFile{Job: job, File: file})
+	t.put(keyFormerFile(id), f)
 }
 
 func (t *tx) removeFormerFile(job, id string) {
@@ -55,20 +72,20 @@ func resultAsInput(job string, f *command.File, isMember bool) *command.Input {
 // that file. The notes name the inputs for which that is not possible.
 func (t *tx) findFormerInputs(job string, given []*command.Input) (inputs []*command.Input, notes []string) {
 	for _, in := range given {
-		first, hasFiles := t.formerFile(in.FormerId), false
-		if first != nil {
-			maker := t.job(first.Job)
-			if hasFiles = isListed(maker); first.Job == job || !first.isVisibleIn(maker) {
-				first = nil
-			}
+		first, maker := t.visibleFormerFile(in.FormerId)
+		if first.GetJob() == job {
+			first = nil
 		}
 
 		switch {
-		case first != nil && (in.Sha256 == first.File.Sha256 || in.Sha256 == "" && hasFiles):
+		case first != nil && (in.Sha256 == first.File.Sha256 || in.Sha256 == "" && isListed(maker)):
 			same := proto.CloneOf(first.File)
 			same.Name, same.Named = in.Name, in.Named
 			if same.Source == command.Input_JOB {
 				same.FileName = cmp.Or(in.FileName, same.FileName)
+			}
+			if same.Source == command.Input_JOB && maker.IsReplaceable() { // its results may change
+				same.Source, same.FromJob, same.FromResult, same.Upload = command.Input_UPLOAD, "", "", in.Upload
 			}
 			in = same
 		case first != nil && in.Sha256 != "":
@@ -76,7 +93,9 @@ func (t *tx) findFormerInputs(job string, given []*command.Input) (inputs []*com
 				in.Name, in.FormerId))
 			in = proto.CloneOf(in)
 			in.FormerId, in.FormerHash = "", ""
-		case in.Sha256 == "" && in.Source != command.Input_URL:
+		case in.Source == command.Input_URL:
+			in = &command.Input{Name: in.Name, Source: in.Source, Url: in.Url, FileName: in.FileName, Named: in.Named}
+		case in.Sha256 == "":
 			notes = append(notes, fmt.Sprintf("input %s is left out: no imported job has the file %s", in.Name, in.FormerId))
 			continue
 		}

@@ -99,6 +99,8 @@ func checkImported(c *command.ImportedJob) *command.Result {
 		return refuse(command.Result_INVALID, "the time of creation is missing, or a time is not between 1970 and 9999")
 	case p == uws.Pending && (len(c.Outputs)+len(c.Logs) > 0 || c.LastPart != nil):
 		return refuse(command.Result_INVALID, "a job that is PENDING has no results or logs")
+	case c.Unended && p != uws.Pending && p != uws.Error:
+		return refuse(command.Result_INVALID, "a job that has not ended must be imported as PENDING or ERROR")
 	case slices.ContainsFunc(c.Logs, isWrongLog), hasSecrets(&Spec{Parameters: c.Request.Parameters}),
 		c.StagedParts < 0 || c.StagedParts >= maxParts, (len(c.Outputs) == 0) != (c.LastPart == nil):
 		return refuse(command.Result_INVALID, "a log, a parameter or the manifest is malformed")
@@ -223,7 +225,7 @@ func (t *tx) storeImported(before, j *Job, spec *Spec, c *command.ImportedJob) {
 	}
 	for _, in := range spec.Inputs {
 		if in.Source == command.Input_UPLOAD {
-			t.addFormerFile(j.Id, in)
+			t.addFormerFile(&FormerFile{Job: j.Id, File: in, Part: importedResults(c).Parts - 1})
 		}
 	}
 
@@ -284,7 +286,8 @@ func (t *tx) storeImportedPart(job string, number int32, part *command.ImportedP
 	t.storePart(job, importedEpoch, number, part.Files)
 	t.put(keyPart(job, importedEpoch, number), &ManifestPart{Files: part.Files}) // its hash does not cover former ids
 	for _, f := range part.Files {
-		t.addFormerFile(job, resultAsInput(job, f, slices.Contains(part.Collections, f.Output)))
+		isMember := slices.Contains(part.Collections, f.Output)
+		t.addFormerFile(&FormerFile{Job: job, File: resultAsInput(job, f, isMember), Part: number})
 	}
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"strings"
 
 	"consort/coordinator/command"
@@ -38,15 +39,24 @@ func (v *View) FormerFile(formerID string) (*command.Input, *Job, error) {
 		return nil, nil, err
 	}
 	j, err := v.Job(f.Job)
-	if err == nil && !f.isVisibleIn(j) {
-		return nil, nil, ErrNotFound
+	if err != nil {
+		return nil, nil, err
 	}
-	return f.File, j, err
+	if visible, err := f.isVisibleIn(j, v.getRecord); !visible {
+		return nil, nil, cmp.Or(err, ErrNotFound)
+	}
+	return f.File, j, nil
 }
 
-// isVisibleIn reports whether the job of a file has it. A result is staged before that.
-func (f *FormerFile) isVisibleIn(j *Job) bool {
-	return j != nil && !j.Deleted && (f.File.Source != command.Input_JOB || j.ResultsEpoch > 0)
+// isVisibleIn reports whether the job of a file has it. A part of a manifest can be staged, or be left over from
+// a job that was replaced.
+func (f *FormerFile) isVisibleIn(j *Job, get recordReader) (bool, error) {
+	if j == nil || j.Deleted || f.File.Source != command.Input_JOB {
+		return j != nil && !j.Deleted, nil
+	}
+	results := new(Results)
+	_, err := get(keyResults(j.Id), results)
+	return f.Part < results.Parts, err
 }
 
 // IsFormerProvenance reports whether one of Spec.FormerLogs is provenance, which an archived job keeps.

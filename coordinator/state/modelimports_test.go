@@ -23,14 +23,15 @@ func drawImport(t *rapid.T, n int) *command.ImportedJob {
 	r := createJob(n)
 	r.Parameters = []*command.Parameter{{Name: "n", Values: []string{rapid.SampledFrom([]string{"1", "x"}).Draw(t, "n")}}}
 	c := &command.ImportedJob{
-		Request: r, FormerId: fmt.Sprint("old", n), CreatedUs: 5e6, Unended: rapid.Bool().Draw(t, "unended"),
-		Phase: rapid.SampledFrom([]string{"PENDING", "COMPLETED", "ERROR", "ABORTED", "ARCHIVED"}).Draw(t, "phase"),
+		Request: r, FormerId: fmt.Sprint("old", n), CreatedUs: 5e6,
+		Phase: rapid.SampledFrom([]string{"PENDING", "ERROR", "COMPLETED", "ABORTED", "ARCHIVED"}).Draw(t, "phase"),
 	}
+	c.Unended = c.Phase == "ERROR" && rapid.IntRange(0, 3).Draw(t, "ended") > 0
 	for i := range rapid.IntRange(0, 2).Draw(t, "inputs") {
 		id := rapid.SampledFrom([]string{"up0", "up1", "out0", "out1", "out2"}).Draw(t, "file")
-		in := &command.Input{Name: fmt.Sprint("in", i), FormerId: id}
+		in := &command.Input{Name: fmt.Sprint("in", i), FormerId: id, Upload: fmt.Sprint("u", n, id)}
 		if rapid.Bool().Draw(t, "is sent") {
-			in.Sha256, in.Size, in.Upload = sha(id), 3, fmt.Sprint("u", n, id)
+			in.Sha256, in.Size = sha(id), 3
 		}
 		r.Inputs = append(r.Inputs, in)
 	}

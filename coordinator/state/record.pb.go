@@ -1090,7 +1090,8 @@ func (x *FormerJob) GetSource() string {
 type FormerFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	File          *command.Input         `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"` // as another job would have it: a result of the job, or an upload for it
+	File          *command.Input         `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`  // as another job would have it: a result of the job, or an upload for it
+	Part          int32                  `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"` // of the manifest, for a result
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1137,6 +1138,13 @@ func (x *FormerFile) GetFile() *command.Input {
 		return x.File
 	}
 	return nil
+}
+
+func (x *FormerFile) GetPart() int32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
 }
 
 // ImportedSecond counts the imported jobs that were created in one second.
@@ -4440,11 +4448,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tFormerJob\x12\x1b\n" +
 	"\tformer_id\x18\x01 \x01(\tR\bformerId\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x16\n" +
-	"\x06source\x18\x03 \x01(\tR\x06source\"M\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\"a\n" +
 	"\n" +
 	"FormerFile\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12-\n" +
-	"\x04file\x18\x02 \x01(\v2\x19.consort.command.v1.InputR\x04file\"$\n" +
+	"\x04file\x18\x02 \x01(\v2\x19.consort.command.v1.InputR\x04file\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\x05R\x04part\"$\n" +
 	"\x0eImportedSecond\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +

@@ -33,7 +33,7 @@ type ImportedJob struct {
 	Owner      string `json:"owner,omitempty"` // a user; empty: anonymous
 	Label      string `json:"runId,omitempty"`
 	Phase      string `json:"phase"`             // PENDING, COMPLETED, ERROR, ABORTED or ARCHIVED
-	Unended    bool   `json:"unended,omitempty"` // a later import replaces it; that is always so for PENDING
+	Unended    bool   `json:"unended,omitempty"` // only for ERROR: a later import replaces it, as it does a draft
 	Public     bool   `json:"public,omitempty"`  // everybody may read it at its former addresses
 	Message    string `json:"message,omitempty"` // why it failed or ended
 	BatchID    string `json:"batchId,omitempty"`
@@ -43,9 +43,10 @@ type ImportedJob struct {
 	Ended           time.Time `json:"ended,omitzero"`
 	RunLimitSeconds int64     `json:"runLimitSeconds,omitempty"`
 
-	Values  []ImportedValue `json:"values,omitempty"`
-	Inputs  []ImportedFile  `json:"inputs,omitempty"`
-	Results []ImportedFile  `json:"results,omitempty"` // a pattern has one for each file
+	Values []ImportedValue `json:"values,omitempty"`
+	Inputs []ImportedFile  `json:"inputs,omitempty"`
+	// Results has each file of a pattern. Results whose names are not valid here form the collection other_results.
+	Results []ImportedFile `json:"results,omitempty"`
 	// Logs are named stdout, stderr, provenance.json, provenance.xml and provenance.svg.
 	Logs []ImportedFile `json:"logs,omitempty"`
 }

@@ -133,6 +133,10 @@ func TestImportOfApplications(t *testing.T) {
 	w.importUsers("kept kept kept", users...)
 	w.wantLogin("ann", "p1", "ann@portal")
 
+	w.must(w.operator.AddGroup(t.Context(), userapi.SaveGroup{Name: "staff"}))
+	importApplication("refused", "staff", "p4", "trial")
+	w.wantNote(w.importUsers("added", userapi.ImportedUser{Name: "ann", Application: "staff"})[0], "cannot act")
+
 	w.revokeTokensOf("application:portal")
 	importApplication("kept", "portal", "p1", "trial")
 	w.wantLogin("ann", "p1", "")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/coordinator"
 	"consort/coordinator/auth"
 	"consort/coordinator/coordtest"
 	"consort/coordinator/provenance"
@@ -69,13 +70,31 @@ func TestImportedJobIsLikeOthers(t *testing.T) {
 	if w.must(err); account.UsedBytes != 0 {
 		t.Errorf("imported jobs use %d bytes of the limit, want none", account.UsedBytes)
 	}
-	var backup bytes.Buffer
-	_, err = w.operator.Backup(t.Context(), &backup)
-	if w.must(err); !bytes.Contains(backup.Bytes(), []byte("hello")) {
-		t.Error("the backup lacks the log of an imported job")
-	}
 	next := w.CreateAs(coordtest.Alice, "trial", "data", "consort:"+first+"/files/1.tab", "PHASE", "RUN")
 	w.Site.Complete(next)
+}
+
+// TestImportInClusterAndBackup imports at a follower, reads at another node, and restores a backup.
+func TestImportInClusterAndBackup(t *testing.T) {
+	nodes := coordtest.NewCluster(t, 3, coordtest.WithTestDefinitions)
+	at := func(n *coordtest.Node) *world {
+		return &world{World: &coordtest.World{Node: n, T: t}, operator: n.API()}
+	}
+	first, _ := at(nodes[1]).importChain()
+	var backup bytes.Buffer
+	_, err := nodes[2].API().Backup(t.Context(), &backup)
+	at(nodes[2]).must(err)
+
+	restored := coordtest.New(t, func(c *coordinator.Config) {
+		_, err := coordinator.Restore(t.Context(), &backup, c.Dir, c.Logger)
+		at(nodes[2]).must(err)
+	})
+	for _, w := range []*world{at(nodes[2]), at(restored)} {
+		w.wantText("/rest/trial/"+first+"/stdout", "hello")
+		w.wantText("/rest/trial/"+first+"/results/files/2.tab", "two")
+		w.WantWords(w.read("/provsap?RESPONSEFORMAT=PROV-N&ID=e2"), first)
+		w.importJobs("kept", job("a1b2c3", "COMPLETED"))
+	}
 }
 
 func TestLineageCrossesImportedJobs(t *testing.T) {
@@ -188,7 +207,6 @@ func TestBadJobsDoNotStopOthers(t *testing.T) {
 		"creation":       func(j *imported) { j.Created = time.Time{} },
 		"former id":      func(j *imported) { j.FormerID = strings.Repeat("x", 2000) },
 		"has changed":    func(j *imported) { j.Results = []userapi.ImportedFile{changed} },
-		"of a result":    func(j *imported) { j.Results = []userapi.ImportedFile{result("stdout", "a")} },
 		"name of a file": func(j *imported) { j.Results = []userapi.ImportedFile{result("answer", "..")} },
 		"result answer":  func(j *imported) { j.Results = []userapi.ImportedFile{good, good} },
 		"is unknown":     func(j *imported) { j.Logs = []userapi.ImportedFile{good} },
@@ -213,7 +231,12 @@ func TestBadJobsDoNotStopOthers(t *testing.T) {
 	orphan := job("orphan", "COMPLETED")
 	orphan.Inputs = []userapi.ImportedFile{{Name: "data", FormerID: "lost"}}
 	orphan.Values = []userapi.ImportedValue{{Name: "text", Value: strings.Repeat("long", 30_000)}}
+	orphan.Results = []userapi.ImportedFile{result("old.txt", "old.txt"), result("undeclared", "u.txt")}
 	outcome := w.importJobs("added", orphan)[0]
+	w.wantText("/rest/trial/"+outcome.ID+"/results/other_results/old.txt", "good")
+	w.wantText("/rest/trial/"+outcome.ID+"/results/undeclared", "good")
+	w.read("/jobs/" + outcome.ID)
+	w.read("/api/v1/jobs/" + outcome.ID + "/provenance?format=rocrate")
 	w.wantNote(outcome, "left out", "lost")
 	w.wantText("/rest/trial/"+outcome.ID+"/parameters/text", orphan.Values[0].Value)
 }
