@@ -126,6 +126,9 @@ func TestChangesByOthers(t *testing.T) {
 		if strings.HasPrefix(r.path, "/sites/v1/") {
 			bodies = []string{"{}"}
 		}
+		if path, isOpus := strings.CutPrefix(r.path, "/opus"); isOpus {
+			bodies = changesAsInOpus(r.method, path)
+		}
 		if len(bodies) == 0 {
 			t.Errorf("%s %s: give the test a valid request", r.method, r.path)
 		}
@@ -140,6 +143,17 @@ func TestChangesByOthers(t *testing.T) {
 	if after := w.snapshot(); after != before {
 		t.Errorf("something has changed; before:\n%s\nafter:\n%s", before, after)
 	}
+}
+
+// changesAsInOpus returns valid requests of a route below /opus.
+func changesAsInOpus(method, path string) []string {
+	switch {
+	case strings.HasSuffix(path, "/*"): // they are gone
+		return []string{""}
+	case method == http.MethodPost && strings.HasSuffix(path, "/parameters/:name"):
+		return []string{"VALUE=stolen"}
+	}
+	return changes[route{method, strings.Replace(path, "/uws/", "/rest/", 1)}]
 }
 
 func (w *privacy) tryChange(t *testing.T, r route, o, asker *owner, bodies []string) {

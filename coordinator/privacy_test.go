@@ -236,7 +236,7 @@ func (w *privacy) collect(o *owner) {
 		"node": {"none"}, "key": {"wrong"},
 		"result": {"answer", "files", "side"}, "stream": {"stdout", "stderr"}, "sha256": hashes[:3], "*": {o.text("member")},
 		"name": {o.privateCode(), o.name, "text", "password", "data", "paris"}, "platform": {"linux-amd64"}, "hash": {"0"},
-		"site": {"paris"}, "sweep": {"none"}, "file": {"none"},
+		"site": {"paris"}, "sweep": {"none"}, "file": {"none"}, "entity": {o.jobs[0] + ".answer.1"},
 		"kind": {"job", "entity", "data", "agent", "jdl"}, "table": {"activity", "entity", "used", "agent"},
 	}
 	w.findTokens(o)
@@ -248,7 +248,8 @@ func (w *privacy) collect(o *owner) {
 	o.queries = append(o.queries, "", "q="+o.mark(), "owner="+o.name, "user="+o.name, "search="+o.mark(),
 		"site=paris", "phase=failed", "a="+o.jobs[0]+"&b="+o.jobs[1], "job="+o.jobs[0], "do=delete&job="+o.jobs[0],
 		"definition="+o.privateCode(), "label=*&input=*&param=text="+o.text("parameter"),
-		"parameter=text&value="+o.text("parameter"), "all=true", "SITE=paris", "key="+o.jobs[0])
+		"parameter=text&value="+o.text("parameter"), "all=true", "SITE=paris", "key="+o.jobs[0],
+		"id="+o.jobs[0]+".answer.1", "id="+o.jobs[0]+".files.1", "sort=input")
 }
 
 // findTokens finds the ids of the tokens of an owner, and makes a link to one of its jobs.

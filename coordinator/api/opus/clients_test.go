@@ -78,7 +78,8 @@ func TestDataPortal(t *testing.T) {
 	alices := w.alice().post(w.list)
 
 	job := user.post(w.list, "JOBNAME", "Split_Table", "obs_ids", "23523,23526", "obsids", "23523 23526",
-		"runId", "Crab & Vela", "PHASE", "RUN")
+		"runId", "Crab & Vela")
+	user.post(job+"/phase", "PHASE", "RUN")
 	w.complete(job)
 	d := user.read(job)
 	w.wantValues(d, "obsids", "23523 23526", "JOBNAME", "")
@@ -101,8 +102,8 @@ func TestDataPortal(t *testing.T) {
 		other.get(http.StatusForbidden, r.Href)
 	}
 
-	query := "?AFTER=2020-01-01T00:00:00&_ts=1700000000000"
-	for phase := range strings.FieldsSeq("PENDING QUEUED EXECUTING COMPLETED ERROR ABORTED UNKNOWN HELD SUSPENDED") {
+	query := "?AFTER=2020-01-01T00:00:00&_ts=1700000000.25"
+	for phase := range strings.FieldsSeq("PENDING QUEUED EXECUTING COMPLETED ERROR ABORTED ARCHIVED HELD SUSPENDED") {
 		query += "&PHASE=" + phase
 	}
 	if got := user.read(w.list + query).Jobs; len(got) != 1 || got[0].Href != job || got[0].Owner != "1042" {
