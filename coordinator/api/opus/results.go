@@ -113,7 +113,7 @@ func (d dialect) results(c *fiber.Ctx, j *jobs.Job, url string) (list []uws.Resu
 		add(f.id, d.storeURL(c, entity), f.ContentType, downloadName(entity, f.Path), cmp.Or(f.FormerHash, f.Sha256))
 	}
 
-	for _, l := range slices.Concat(j.Attempt.GetFacts().GetLogs(), j.Spec.GetFormerLogs()) {
+	for _, l := range j.Logs() {
 		if slices.Contains(logs, l.Name) && uws.Phase(j.Phase) != uws.Archived {
 			add(l.Name, url+"/"+l.Name, fiber.MIMETextPlain, "", "")
 		}
