@@ -112,6 +112,16 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/definitions/:name/sites/:site"}: {""},
 	{"DELETE", "/api/v1/aliases/:name"}:                 {""},
 	{"POST", "/api/v1/uploads/check"}:                   {`{"definition":"MARK-code","files":[{"size":1}]}`},
+
+	{"POST", "/api/v1/imports/applications"}: {
+		`{"name":"portal","tokenSha256":"` + strings.Repeat("ab", 32) + `","codes":["MARK-code"]}`,
+	},
+	{"POST", "/api/v1/imports/users"}:       {`{"source":"old","users":[{"name":"NAME"}]}`},
+	{"POST", "/api/v1/imports/jobs/check"}:  {`{"source":"old","formerIds":["JOB"]}`},
+	{"POST", "/api/v1/imports/files/check"}: {`{"sha256":[]}`},
+	{"POST", "/api/v1/imports/files"}:       {""},
+	{"POST", "/api/v1/imports/jobs"}: {`{"source":"old","jobs":[{"formerId":"a1","definition":"trial@1.0.0",
+		"owner":"NAME","phase":"PENDING","created":"2020-01-02T03:04:05Z"}]}`},
 }
 
 // TestChangesByOthers: nobody changes a job or an account of somebody else, and the refusals reveal nothing of it.
