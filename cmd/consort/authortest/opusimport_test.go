@@ -3,6 +3,7 @@ package authortest
 import (
 	"context"
 	"crypto/sha256"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -256,6 +257,44 @@ func TestOpusImportReportsDamage(t *testing.T) {
 	if err != nil || len(tokens.Tokens) != 1 || time.Until(tokens.Tokens[0].Expires).Round(24*time.Hour) != 90*24*time.Hour {
 		t.Errorf("%+v, %v; want one token that ends in 90 days", tokens, err)
 	}
+}
+
+func TestOpusImportKeepsOutWhomOpusKeptOut(t *testing.T) {
+	w := newOpusWorld(t, `OPUS_APP_TOKENS={"a": {"name": "Portal A", "jobs": ["all"]}, "b": {"name": "portal_a", "jobs": ["all"]}}`)
+	leaked, renewed := opustest.User{Name: "carol", Token: "leaked"}, opustest.User{Name: "carol", Token: "renewed"}
+	gone, banned := opustest.User{Name: "gone", Token: "old"}, opustest.User{Name: "banned", Token: "a"}
+	ofA, ofB := opustest.User{Name: "42", Token: "a"}, opustest.User{Name: "42", Token: "b"}
+	w.change(func(in *opustest.Installation) {
+		in.AddUser(renewed, "")
+		in.AddUser(banned, "all")
+		in.Exec("UPDATE users SET active = 0 WHERE name = 'banned'")
+		for i, owner := range []opustest.User{leaked, gone, banned, ofB} {
+			id := fmt.Sprint("b0000", i)
+			in.AddJob(opustest.Job{ID: id, Phase: "COMPLETED", Code: opustest.Cut, Owner: owner, Created: time.Unix(1.7e9, 0),
+				Results: []opustest.File{{Entity: "of-" + owner.Name, Role: "report", Name: "report.txt", Text: id}}})
+		}
+	})
+	w.runImport(0).wantNote(t, "gone", "an account without a token keeps its jobs", false)
+	for u, status := range map[opustest.User]int{leaked: 401, renewed: 200, gone: 401, banned: 401, ofA: 403, ofB: 200} {
+		w.wantStatus(status, u, "/store?ID=of-"+u.Name)
+	}
+}
+
+func TestOpusReportQuotesNames(t *testing.T) {
+	w := newOpusWorld(t, "")
+	w.change(func(in *opustest.Installation) {
+		in.AddUser(opustest.User{Name: "a`b`@example.org", Token: "t"}, "all")
+	})
+	logins, err := sql.Open("sqlite", filepath.Join(w.Folder, "db", "flask_login.db"))
+	if err == nil {
+		_, err = logins.Exec("CREATE TABLE user (email, password, token, active); INSERT INTO user VALUES (?, 'x', 't', 1)",
+			"a`b`@example.org")
+		err = errors.Join(err, logins.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.operator.want(0, "consort user invite -- 'a`b`@example.org'\n", w.command(), "-o", "table")
 }
 
 // TestOpusImportCanBeInterrupted stops each run after one more change, whose answer the command does not get.

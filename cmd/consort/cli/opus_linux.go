@@ -177,7 +177,11 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 		leftOut = append(leftOut, noteLine(n))
 	}
 	section("Left out:", "", leftOut, "")
-	section("Passwords are not moved. To give a user a new one:", "consort user invite ", r.Invite, "")
+	var invited []string
+	for _, name := range r.Invite { // users have chosen these names
+		invited = append(invited, a.system.quote(name))
+	}
+	section("Passwords are not moved. To give a user a new one:", "consort user invite -- ", invited, "")
 	section("Let each site read the codes that have an access rule:", "consort definition grant ", r.Restricted, " --site SITE")
 	section("At each site, allow the codes:", "consort-agent allow ", r.Current, "")
 	section("At the top of coordinator.toml, on each node:", "", r.Coordinator, "")

@@ -16,6 +16,7 @@ type Login struct{ Name, Token string }
 type Account struct {
 	Login
 	Roles    []string // names of codes, or "all"
+	Listed   bool     // in the table of users; otherwise only jobs name it
 	Disabled bool
 	Jobs     int
 	Password bool // it could log in on the pages of OPUS
@@ -41,7 +42,7 @@ func (in *Installation) Accounts(ctx context.Context) ([]*Account, error) {
 					a.Roles = append(a.Roles, role)
 				}
 			}
-			a.Disabled = isFalse(row[3])
+			a.Listed, a.Disabled = true, isFalse(row[3])
 			return nil
 		})
 	if err != nil {
@@ -58,6 +59,13 @@ func (in *Installation) Accounts(ctx context.Context) ([]*Account, error) {
 		return nil, fmt.Errorf("read %s: %w", filepath.Join(in.root.Name(), pageAccounts), err)
 	}
 	return all, nil
+}
+
+// FilesBelongToNames reports whether OPUS gave a file to all accounts with the name of its owner. Late 0.6 does not.
+func (in *Installation) FilesBelongToNames(ctx context.Context) (byName bool, err error) {
+	const query = "SELECT count(*) = 0 FROM pragma_table_info('entities') WHERE name = 'owner_token'"
+	err = in.db.QueryRowContext(ctx, query).Scan(&byName)
+	return byName, err
 }
 
 func isFalse(text string) bool {

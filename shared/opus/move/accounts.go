@@ -41,6 +41,10 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 	if m.accounts, err = m.From.Accounts(ctx); err != nil {
 		return err
 	}
+	heirs, err := m.findHeirs(ctx)
+	if err != nil {
+		return err
+	}
 	var accounts, weak []*installation.Account
 	for _, a := range m.accounts {
 		switch {
@@ -48,8 +52,8 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 			m.owners[a.Login] = ""
 		case a.Jobs == 0 && len(a.Roles) == 0:
 			m.IdleCallers++
-		case m.isApplication(a.Token):
-		case slices.Contains(weakTokens, a.Token):
+		case m.isApplication(a.Token), heirs[a] != nil:
+		case slices.Contains(weakTokens, a.Token), m.hasEnded(a):
 			weak = append(weak, a)
 		default:
 			accounts = append(accounts, a)
@@ -61,7 +65,42 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 		}
 	}
 	// An account that nobody can log in to must not take the name from an account with a token.
-	return m.sendUsers(ctx, append(accounts, weak...), m.userOf)
+	err = m.sendUsers(ctx, append(accounts, weak...), m.userOf)
+	for a, heir := range heirs {
+		if name, ok := m.owners[heir.Login]; ok {
+			m.owners[a.Login] = name
+		}
+	}
+	return err
+}
+
+// hasEnded reports whether the administrator of OPUS has replaced a token, or deleted its user. Only where permissions
+// are checked does that lock a caller out.
+func (m *mover) hasEnded(a *installation.Account) bool {
+	return m.From.Settings.CheckPermissions && !a.Listed && !isAnonymous(a.Login) && !m.isApplication(a.Token)
+}
+
+// findHeirs returns who gets the jobs of a token that was replaced: the only listed account with that name. It also
+// disables the other tokens of such an account if that is disabled.
+func (m *mover) findHeirs(ctx context.Context) (map[*installation.Account]*installation.Account, error) {
+	byName, err := m.From.FilesBelongToNames(ctx)
+	listed, heirs := map[string][]*installation.Account{}, map[*installation.Account]*installation.Account{}
+	for _, a := range m.accounts { // the listed ones come first
+		if a.Listed {
+			listed[a.Name] = append(listed[a.Name], a)
+			continue
+		}
+		if len(listed[a.Name]) != 1 {
+			continue
+		}
+		heir := listed[a.Name][0]
+		a.Disabled = a.Disabled || heir.Disabled
+		if byName && m.hasEnded(a) && !isAnonymous(heir.Login) && !m.isApplication(heir.Token) {
+			heirs[a], heir.Jobs = heir, heir.Jobs+a.Jobs
+			m.note("user", a.Name, "gets %d jobs of an earlier token, which was not imported", a.Jobs)
+		}
+	}
+	return heirs, err
 }
 
 func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
@@ -77,6 +116,10 @@ func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
 	}
 	if slices.Contains(weakTokens, a.Token) {
 		m.note("user", a.Name, "its token %q is known to everybody, and was not imported", a.Token)
+		return u
+	}
+	if m.hasEnded(a) {
+		m.note("user", a.Name, "is not a user of OPUS any more, so an account without a token keeps its jobs")
 		return u
 	}
 	u.TokenSHA256 = hashOf(a.Token)
@@ -143,7 +186,7 @@ func (m *mover) moveApplications(ctx context.Context) error {
 	m.applications = map[string]string{}
 	names := map[string]string{}
 	for _, a := range m.From.Settings.Applications {
-		names[a.Token] = opus.DefinitionName(a.Name) // the rule for names is the same
+		names[a.Token] = m.nameOf(a)
 		if names[a.Token] != a.Name {
 			m.note("application", a.Name, "is called %s here", names[a.Token])
 		}
@@ -175,9 +218,28 @@ func (m *mover) moveApplications(ctx context.Context) error {
 	accounts := slices.DeleteFunc(slices.Clone(m.accounts), func(a *installation.Account) bool {
 		return names[a.Token] == "" || isAnonymous(a.Login) || a.Jobs == 0 && !a.Disabled
 	})
-	return m.sendUsers(ctx, accounts, func(a *installation.Account) userapi.ImportedUser {
-		return userapi.ImportedUser{Name: a.Name, Application: names[a.Token], Disabled: a.Disabled}
+	err := m.sendUsers(ctx, accounts, func(a *installation.Account) userapi.ImportedUser {
+		return userapi.ImportedUser{Name: a.Name, Application: names[a.Token]}
 	})
+	for _, a := range accounts {
+		if name := m.owners[a.Login]; err == nil && name != "" && a.Disabled && !m.DryRun {
+			err = m.To.ChangeUser(ctx, name, userapi.SaveUser{Disabled: &a.Disabled})
+		}
+	}
+	return err
+}
+
+// nameOf returns the name of an application here. Different names stay different, or their users would be merged.
+func (m *mover) nameOf(a installation.Application) string {
+	name := opus.DefinitionName(a.Name) // the rule for names is the same
+	for _, other := range m.From.Settings.Applications {
+		if other.Name == a.Name && other.Token < a.Token {
+			m.note("application", a.Name, "has several tokens, which act for the same users here")
+		} else if other.Name != a.Name && name != a.Name && opus.DefinitionName(other.Name) == name {
+			return opus.DefinitionName(name[:min(len(name), 20)] + "-" + hashOf(a.Name)[:6])
+		}
+	}
+	return name
 }
 
 // codesOf returns the definitions that the users of an application could run.
