@@ -9,7 +9,7 @@ import (
 
 // TestPublicImportedJobs: everybody may read such a job at its former addresses, and do nothing else.
 func TestPublicImportedJobs(t *testing.T) {
-	g := auth.New(auth.Config{}, state.NewAccounts(&state.User{Name: "ann"}, &state.User{Name: "bob"}))
+	g := auth.New(auth.Config{Anonymous: true}, state.NewAccounts(&state.User{Name: "ann"}, &state.User{Name: "bob"}))
 	public := &state.Job{Owner: "ann", Former: &state.Former{Public: true}}
 	for name, test := range map[string]struct {
 		job           *state.Job

@@ -110,7 +110,8 @@ func (g *Guard) Allow(p Principal, a Action, o Object) error {
 	if p.Unrestricted && p.Anonymous && a == UploadDefinition && !g.cfg.AnonymousAuthor {
 		return ErrForbidden
 	}
-	if p.Unrestricted || a == ReadJob && o.public && p.AtFormerAddress || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
+	isPublic := a == ReadJob && o.public && p.AtFormerAddress && (!p.Anonymous || g.cfg.Anonymous)
+	if p.Unrestricted || isPublic || g.isInScope(p, a, o) && g.hasRight(p, a, o) {
 		return nil
 	}
 	if p.Anonymous {

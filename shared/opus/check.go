@@ -25,6 +25,12 @@ func (m *importer) checkScript(script string) {
 		m.changes.add("%s calls a function of OPUS that does not exist here: job_event or copy_results; remove the call",
 			ScriptFile)
 	}
+	if usesHome.MatchString(code) {
+		m.changes.add("%s uses the home folder, which is empty here; write the full path", ScriptFile)
+	}
+	if readsJobData.MatchString(code) {
+		m.changes.add("%s uses a file that OPUS wrote into $jd; that folder is empty here", ScriptFile)
+	}
 	if strings.Contains(script, "#SBATCH") {
 		m.others.add("%s: #SBATCH has no effect; set resources in %s", ScriptFile, definition.MainFile)
 	}
@@ -45,6 +51,8 @@ const variableName = `[A-Za-z_][A-Za-z0-9_]*`
 var (
 	word          = regexp.MustCompile(`\b` + variableName)
 	callsJobEvent = regexp.MustCompile(`(?m)(^|[;&|(])\s*(job_event|copy_results)(\s+[^\s(=]|\s*$|\s*;)`)
+	usesHome      = regexp.MustCompile(`(^|[\s=:])~/|\$\{?HOME\}?"?/`)
+	readsJobData  = regexp.MustCompile(`\$\{?jd\}?"?/(parameters\.sh|\S*_vot\.xml|std(out|err)\.log)`)
 	evaluates     = regexp.MustCompile(`\b(eval|let|(ba)?sh +-c) .*|\(\(.*?\)\)|\[\[.* -(eq|ne|lt|le|gt|ge) .*`)
 
 	reads      = regexp.MustCompile(`\$(?:\{[#!]?)?(` + variableName + `)`)

@@ -185,6 +185,17 @@ job_event ERROR "$last"`)})
 		"job_event", "phase is called phase_", "parameter n can be any text")
 }
 
+func TestReportNamesFoldersThatAreEmptyHere(t *testing.T) {
+	for script, want := range map[string]string{
+		"source ~/.bashrc": "home folder", `PATH="$HOME"/conda/bin:$PATH`: "home folder", "cat $jd/parameters.sh": "$jd",
+	} {
+		_, report := mustConvert(t, description(""), Options{Script: []byte(script)})
+		if !strings.Contains(strings.Join(report, "\n"), want) {
+			t.Errorf("%s: %q; want a note on %s", script, report, want)
+		}
+	}
+}
+
 func TestErrorsRemain(t *testing.T) {
 	code, err := Convert(description(`<GROUP name="Generated"><GROUP name="out"><PARAM name="default" value="/data/out"/>
 </GROUP></GROUP>`), Options{})

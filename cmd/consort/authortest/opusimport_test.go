@@ -24,6 +24,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/coordinator"
 	"consort/coordinator/coordtest"
 	"consort/shared/opus/move"
 	"consort/shared/opus/opustest"
@@ -188,6 +189,14 @@ func TestOpusImportWithoutChecks(t *testing.T) {
 	}
 	job := w.PostAs(coordtest.Bob, "/opus/rest/CountWords", http.StatusSeeOther).Header.Get("Location")
 	w.wantStatus(http.StatusForbidden, opustest.Ann, "/rest/CountWords/"+coordtest.JobID(job))
+}
+
+func TestOpusImportShowsNothingToGuestsWhoAreNotAllowed(t *testing.T) {
+	w := &opusWorld{newWorld(t, func(c *coordinator.Config) { c.Auth.Anonymous = false }),
+		opustest.NewSample(t, t.TempDir(), "https://opus.example.org", "OPUS_CHECK_OWNER=false\nOPUS_ALLOW_ANONYMOUS=false\n")}
+	w.runImport(0)
+	w.wantStatus(http.StatusOK, opustest.Ben, "/store?ID=e00001")
+	w.wantStatus(http.StatusUnauthorized, opustest.Guest, "/store?ID=e00001")
 }
 
 func TestOpusImportFollowsChangesInOpus(t *testing.T) {

@@ -170,8 +170,9 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 		fmt.Fprintf(&text, "Callers without jobs and roles, who get no account: %d.\n", r.IdleCallers)
 	}
 	if !s.CheckOwner {
-		text.WriteString("CHECK_OWNER was off, so everybody can read the imported jobs at their old addresses. New jobs are private.\n")
+		text.WriteString("CHECK_OWNER was off, so all callers can read the imported jobs at their old addresses. New jobs are private.\n")
 	}
+	text.WriteString("Imported jobs stay. The files of new jobs are deleted after 30 days, unless a code sets a longer retention.\n")
 	var leftOut []string
 	for _, n := range r.Notes {
 		leftOut = append(leftOut, noteLine(n))

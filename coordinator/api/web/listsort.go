@@ -219,12 +219,17 @@ func readForSorting(q jobs.Query, read func(jobs.Query) (*state.JobPage, error))
 	return all, nil
 }
 
+// sorting lets only a few requests sort at a time, because each holds thousands of jobs in memory.
+var sorting = make(chan struct{}, 2)
+
 // addSorted adds one page of a sorted list, and the links to the others.
 func (l *jobList) addSorted(p *listPage, q jobs.Query, read func(jobs.Query) (*state.JobPage, error)) error {
 	from, err := parsePlace(l.filters.Get("from"), time.Now())
 	if err != nil {
 		return err
 	}
+	sorting <- struct{}{}
+	defer func() { <-sorting }()
 	found, err := readForSorting(q, read)
 	if err != nil {
 		return err
