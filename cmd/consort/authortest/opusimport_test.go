@@ -214,6 +214,8 @@ func TestOpusImportFollowsChangesInOpus(t *testing.T) {
 	if want := []string{"countwords@1", "cut-spectrum@1.0.1"}; !slices.Equal(r.Current, want) || r.Versions.Added != 1 {
 		t.Errorf("%+v; want one new version, and %v", r.Summary, want)
 	}
+	r.wantNote(t, "cut_spectrum", "now also lets in: ben@example.org", false)
+	r.wantNote(t, "CountWords", "no longer names: ben@example.org", false)
 	w.operator.want(0, "withdrawn", "definition show cut-spectrum@1")
 	w.wantStatus(http.StatusOK, opustest.Ben, "/jdl/cut_spectrum/json")
 	w.wantStatus(http.StatusNotFound, opustest.Ben, "/jdl/CountWords/json")

@@ -72,6 +72,7 @@ func (m *mover) chooseName(ctx context.Context, c *code, taken map[string]bool) 
 		if !c.exists && (!free || taken[c.name]) {
 			continue
 		}
+		_, c.hadRule = m.rules[c.name]
 		if taken[c.name] = true; n > 1 {
 			m.note("code", c.old, "is called %s here, because %s is another code", c.name, base)
 		}

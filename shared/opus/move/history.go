@@ -25,6 +25,7 @@ type code struct {
 
 	name     string // on the server
 	exists   bool   // on the server
+	hadRule  bool   // before this run
 	runnable bool   // it has a current version there
 }
 

@@ -117,7 +117,21 @@ func (m *mover) restrict(ctx context.Context, c *code) error {
 		}
 	}
 	groups["anonymous"] = anonymous
-	return m.setRule(ctx, userapi.Access{Name: c.name, Users: trueKeys(users), Groups: trueKeys(groups)})
+	old, rule := m.rules[c.name], userapi.Access{Name: c.name, Users: trueKeys(users), Groups: trueKeys(groups)}
+	if c.hadRule {
+		before, after := slices.Concat(old.Users, old.Groups), slices.Concat(rule.Users, rule.Groups)
+		if added := without(after, before); len(added) > 0 {
+			m.note("code", c.old, "its access rule follows the roles in OPUS, and now also lets in: %s", some(added))
+		}
+		if removed := without(before, after); len(removed) > 0 {
+			m.note("code", c.old, "its access rule follows the roles in OPUS, and no longer names: %s", some(removed))
+		}
+	}
+	return m.setRule(ctx, rule)
+}
+
+func without(names, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
 }
 
 func (m *mover) setRule(ctx context.Context, rule userapi.Access) error {
