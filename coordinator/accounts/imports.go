@@ -19,7 +19,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// This file takes over the accounts of another system. Package imports checks the requests as a whole.
+// This file imports the accounts of another system. Package imports checks the requests as a whole.
 
 // importedTokenName says what an imported token is for.
 const importedTokenName = "imported"

@@ -1,4 +1,4 @@
-// Package imports takes over the jobs and accounts of another system, for operators. It knows no such system: a client
+// Package imports adds the jobs and accounts of another system, for operators. It knows no such system: a client
 // reads it, and decides what each job and account becomes. Everything here can be repeated.
 package imports
 

@@ -28,7 +28,7 @@ func (l *lint) checkOpus(d *Definition) {
 	l.checkOldNames("opus.results", d.Opus.Results, outputs)
 }
 
-// checkOldNames checks that old renames only declared names, and that an old name stands for only one of them.
+// checkOldNames checks that old renames only declared names, and that an old name maps to only one of them.
 func (l *lint) checkOldNames(key string, old map[string]string, declared []string) {
 	isDeclared, isTaken := map[string]bool{}, map[string]bool{}
 	for _, name := range declared {

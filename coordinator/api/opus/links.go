@@ -60,7 +60,7 @@ func storeReference(ctx context.Context, service *jobs.Service, p auth.Principal
 		}
 		return f.reference(), nil
 	}
-	f, err := service.OpenFormerFile(ctx, p, entity) // the reference would tell others the name of the file
+	f, err := service.OpenFormerFile(ctx, p, entity) // the reference would reveal the name of the file
 	if err != nil {
 		return "", err
 	}

@@ -64,7 +64,7 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// An account that nobody can log in to must not take the name from an account with a token.
+	// An account without a token must not take the name from an account with a token.
 	err = m.sendUsers(ctx, append(accounts, weak...), m.userOf)
 	for a, heir := range heirs {
 		if name, ok := m.owners[heir.Login]; ok {
