@@ -22,7 +22,8 @@ TESTSUM := $(TOOLS)/gotestsum --format pkgname
 RACE     = $(if $(shell command -v $$(go env CC)),-race)
 # These libraries only compute on buffers, which the race detector would make many times slower.
 NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/compress/flate golang.org/x/crypto/argon2
-NORACE  += modernc.org/...
+# A package that uses sync.Map must not be among them: the linker could take its copy, whose locks the detector misses.
+NORACE  += modernc.org/sqlite/lib
 # The race detector watches these packages only in "make soak"; docs/developers/contributing.md says why.
 SIMULATED  := coordinator(/(accounts/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
