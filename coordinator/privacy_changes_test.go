@@ -10,7 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"consort/coordinator/coordtest"
+	"consort/shared/userapi"
 )
 
 // changes are valid requests of the routes that change something. JOB is the id of a job, MARK and NAME those of
@@ -150,8 +153,8 @@ func TestChangesByOthers(t *testing.T) {
 			}
 		}
 	}
-	if after := w.snapshot(); after != before {
-		t.Errorf("something has changed; before:\n%s\nafter:\n%s", before, after)
+	if diff := cmp.Diff(before, w.snapshot()); diff != "" {
+		t.Errorf("something has changed (-before +after):\n%s", diff)
 	}
 }
 
@@ -198,7 +201,13 @@ func (w *privacy) snapshot() string {
 		for _, id := range o.jobs {
 			read("/jobs/" + id)
 		}
-		read("/sweeps/" + o.values["sweep"][0])
+		// The leader may repeat the last step of the abort, which gives the sweep a version and changes nothing else.
+		var sweep userapi.Sweep
+		w.JSON(coordtest.Operator, "/sweeps/"+o.values["sweep"][0], &sweep)
+		sweep.Version = 0
+		if err := json.NewEncoder(&all).Encode(sweep); err != nil {
+			w.T.Fatal(err)
+		}
 	}
 	for _, path := range []string{
 		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions",
