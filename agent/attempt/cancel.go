@@ -46,7 +46,7 @@ func (a *Attempt) stopAndClose(ctx context.Context) error {
 	a.rt.SlotFreed()
 	a.deleteSecrets()
 	if a.needsNoReport() {
-		return a.forget()
+		return a.forget(ctx)
 	}
 
 	var message siteapi.CloseRequest

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"consort/agent/journal"
 	"consort/shared/failpoint"
@@ -149,15 +150,36 @@ func (a *Attempt) needsNoReport() bool {
 }
 
 // forget removes everything of the attempt.
-func (a *Attempt) forget() error {
+func (a *Attempt) forget(ctx context.Context) error {
 	a.leaveBatchJob()
-	if err := a.removeFolder(); err != nil {
+	if err := awaitRemoval(ctx, a.removeFolder); err != nil {
 		return err
 	}
 	if err := a.rt.Journal.Delete(a.lease.Job, a.lease.Epoch); err != nil {
 		return err
 	}
 	return errForgotten
+}
+
+// removalGrace is how long an agent that stops waits for the removal of a folder.
+const removalGrace = 2 * time.Second
+
+// awaitRemoval calls remove, which can take minutes and cannot be interrupted. If it gives up, the attempt stays in the
+// journal, and the next start removes the rest.
+func awaitRemoval(ctx context.Context, remove func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- remove() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(removalGrace):
+		return context.Cause(ctx)
+	}
 }
 
 // awaitForget keeps the attempt's files until the coordinators forget the attempt. If the coordinators were restored
@@ -173,7 +195,7 @@ func (a *Attempt) awaitForget(ctx context.Context) error {
 			return err
 		}
 	}
-	return a.forget()
+	return a.forget(ctx)
 }
 
 // reportEndAgain returns to the stage before the last message.

@@ -154,7 +154,7 @@ func (a *Attempt) returnLease(ctx context.Context) error {
 		a.Cancel()
 		return errEndRequested
 	}
-	return a.forget()
+	return a.forget(ctx)
 }
 
 // copyEntry copies the journal entry to the attempt's folder. An agent without its journal finds it there.
