@@ -17,8 +17,11 @@ func (m *importer) checkScript(script string) {
 		m.changes = slices.Insert(m.changes, 0, "the description has no script; write it into "+ScriptFile)
 	}
 	code := expandedText(script)
+	for _, t := range m.ofKind("output") {
+		code += "\n" + t.lateFiles
+	}
 	if unset := unsetVariables(code, m.variables()); unset != nil {
-		m.changes = slices.Insert(m.changes, 0, ScriptFile+" reads variables that nobody sets: "+strings.Join(unset, ", ")+
+		m.changes = slices.Insert(m.changes, 0, ScriptFile+" reads unset variables: "+strings.Join(unset, ", ")+
 			"; if users send them, declare them in "+definition.MainFile+", and add them to run.command")
 	}
 	if callsJobEvent.MatchString(code) {

@@ -153,9 +153,10 @@ func (m *importer) addOutput(g group) {
 }
 
 var (
-	// expanded matches what the shell of OPUS replaces in the file name of a result: variables, and alternatives.
-	expanded = regexp.MustCompile(`\$\{(\w+)\}|\$(\w+)|\{[^{}]*,[^{}]*\}`)
-	stars    = regexp.MustCompile(`\*+`)
+	// The shell of OPUS replaces variables and alternatives in the file name of a result.
+	expanded     = regexp.MustCompile(`\$\{\w+\}|\$\w+`)
+	alternatives = regexp.MustCompile(`\{[^{}]*,[^{}]*\}`)
+	stars        = regexp.MustCompile(`\*+`)
 )
 
 // setFile gives an output its file and its variable. It reports whether several files can match.
@@ -167,12 +168,14 @@ func (m *importer) setFile(t *table, file string) (many bool) {
 	}
 	t.args = []string{t.old + "=" + value + literalText(file[last:])}
 
-	pattern := t.name
-	if words := strings.Fields(file); len(words) > 0 {
-		pattern = path.Clean(stars.ReplaceAllString(expanded.ReplaceAllString(words[0], "*"), "*"))
-		if len(words) > 1 || last > 0 {
-			m.changes.add("result %s has the files that match %q, not %.60q; check this", t.name, pattern, file)
-		}
+	pattern := path.Clean(stars.ReplaceAllString(alternatives.ReplaceAllString(cmp.Or(file, t.name), "*"), "*"))
+	if alternatives.MatchString(file) || strings.Contains(expanded.ReplaceAllString(file, ""), "$") {
+		m.changes.add("result %s has the files that match %q, not %.60q; check this", t.name, pattern, file)
+	}
+	if hasSeveral := len(strings.Fields(pattern)) > 1; last > 0 || hasSeveral {
+		t.lateFiles = pattern
+		t.setText("file", t.name+".result/*")
+		return hasSeveral || isPattern(pattern)
 	}
 	isSame := func(other *table) bool { return other.values["file"] == quote(pattern) }
 	if i := slices.IndexFunc(m.tables, isSame); i >= 0 && !isPattern(pattern) {

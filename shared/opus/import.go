@@ -178,7 +178,7 @@ func (m *importer) source() []byte {
 
 	var results []string
 	for _, t := range m.ofKind("output") {
-		if isVariable(t.old) {
+		if isVariable(t.old) && t.lateFiles == "" {
 			results = append(results, t.old)
 		}
 	}
@@ -189,6 +189,9 @@ func (m *importer) source() []byte {
 	for _, t := range m.tables {
 		if t.args != nil && isVariable(t.old) {
 			line(t.args...)
+		}
+		if t.lateFiles != "" {
+			line("_opus_late_" + t.name + "=" + literalText(t.lateFiles))
 		}
 	}
 	out.WriteString("]\n")

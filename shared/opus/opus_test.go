@@ -181,7 +181,7 @@ cat <<END
 it's $in_document, key=$key
 END
 job_event ERROR "$last"`)})
-	checkReport(t, report, "nobody sets: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "stays text",
+	checkReport(t, report, "unset variables: JOBNAME, in_document, key, last, obs_ids, offset;", "not expanded", "stays text",
 		"job_event", "phase is called phase_", "parameter n can be any text")
 }
 

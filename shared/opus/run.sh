@@ -37,23 +37,57 @@ for _opus_name in $_opus_results; do
 	_opus_patterns+=" ${!_opus_name}"
 done
 
-# OPUS takes the results from the folder in which the script ends.
+_opus_is_own() { [[ -e $1 && $1 != /* && /$1/ != */../* ]]; }
+
+# Prints a text with the values of its variables. A value is not read again.
+_opus_expand() {
+	local _opus_rest=$1 _opus_variable='\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z0-9_]*)'
+	while [[ $_opus_rest =~ $_opus_variable ]]; do
+		_opus_name=${BASH_REMATCH[1]}${BASH_REMATCH[2]}
+		printf %s%s "${_opus_rest%%"${BASH_REMATCH[0]}"*}" "${!_opus_name}"
+		_opus_rest=${_opus_rest#*"${BASH_REMATCH[0]}"}
+	done
+	printf %s "$_opus_rest"
+}
+
+# OPUS takes the results from the folder in which the script ends, and expands their names then.
 _opus_collect() (
 	set +efu
 	unset IFS
+	for _opus_late in "${!_opus_late_@}"; do
+		_opus_folder=$_opus_work/${_opus_late#_opus_late_}.result
+		for _opus_file in $(_opus_expand "${!_opus_late}"); do
+			_opus_is_own "$_opus_file" || continue
+			mkdir -p "$_opus_folder" || return
+			if [[ -L $_opus_file ]]; then
+				cp -RLf -- "$_opus_file" "$_opus_folder" || return
+			else
+				mv -f -- "$_opus_file" "$_opus_folder" || return
+			fi
+		done
+	done
 	[[ . -ef $_opus_work ]] && return
-	for file in $_opus_patterns; do
-		if [[ -e $file && $file != /* && /$file/ != */../* && ! $file -ef $_opus_work/$file ]]; then
-			cp -RLf --parents -- "$file" "$_opus_work" || return
+	for _opus_file in $_opus_patterns; do
+		if _opus_is_own "$_opus_file" && [[ ! $_opus_file -ef $_opus_work/$_opus_file ]]; then
+			cp -RLf --parents -- "$_opus_file" "$_opus_work" || return
 		fi
 	done
 )
+
+# A script can also end by "exit", and can replace the trap for that.
+_opus_ended=
+_opus_end() {
+	[[ $_opus_ended ]] && return
+	_opus_ended=1
+	_opus_collect
+}
+trap '_opus_end || exit 1' EXIT
 
 # Scripts can call these two functions of OPUS.
 timestamp() { date +%FT%T; }
 error_handler() {
 	printf '%s\n' "${1:-Error in $_opus_script}" | tee "$CONSORT_ERROR_FILE" >&2
-	_opus_collect
+	_opus_end
 	exit 1
 }
 
@@ -61,4 +95,4 @@ error_handler() {
 trap 'error_handler "Error in $_opus_script running command: $BASH_COMMAND"' ERR
 . "$_opus_own/script.sh"
 trap - ERR
-_opus_collect
+_opus_end

@@ -15,6 +15,9 @@ type table struct {
 	keys   []string
 	values map[string]string // in the syntax of TOML
 	args   []string          // of the runner, which set its variable
+	// lateFiles are the names of a result that are known only when the script has ended, such as "${prefix}.log". The
+	// runner then moves its files into the folder NAME.result.
+	lateFiles string
 }
 
 func newTable(kind, name string) *table {

@@ -128,10 +128,25 @@ for n in $(seq $parts); do echo $n >part_$n.tab; echo "$tables" >$map; echo done
 	wantRun(t, code, nil)
 	for _, folder := range []string{".", "below"} {
 		wantRun(t, code, []string{"-pparts=2", "-pmap=mine.txt", "-pfolder=" + folder},
-			"tables part_1.tab: 1", "tables part_2.tab: 2", "map mine.txt: part_*.tab", "log run.log: done")
+			"tables part_1.tab: 1", "tables part_2.tab: 2", "map mine.txt: part_*.tab", "log log.result/run.log: done")
 	}
 	user{t: t}.want(1, "plain relative file name", "definition try -p map=../x", code)
 	wantRun(t, opusCode{script: "true"}.imported(t), nil)
+}
+
+func TestResultsOfImportedCodeWithVariablesInTheirNames(t *testing.T) {
+	code := opusCode{
+		parameters: `<PARAM name="source" value="m31"/><PARAM name="end" value="true"/>`,
+		generated: opusEntry("sky-map", "${source}_$band.fits", "", "") + opusEntry("logs", "$source.*.log last.log", "", "") +
+			opusEntry("other", "other_x.fits", "", ""),
+		script: `band=r; echo map >"$source"_r.fits; echo x >other_x.fits; echo y >unwanted_y.fits
+for file in "$source".1.log last.log; do echo log >"$file"; done; $end`,
+	}.imported(t)
+	for source, end := range map[string]string{"m31": "true", "$band": "exit"} {
+		wantRun(t, code, []string{"-psource=" + source, "-pend=" + end}, "sky_map sky_map.result/"+source+"_r.fits: map",
+			"logs logs.result/"+min(source+".1.log", "last.log")+": log", "logs logs.result/"+max(source+".1.log", "last.log")+": log",
+			"other other_x.fits: x")
+	}
 }
 
 func TestShellOfImportedCode(t *testing.T) {

@@ -125,6 +125,16 @@ func TestOldNamesThatDifferInCase(t *testing.T) {
 	}
 }
 
+func TestPatternWithoutStarKeepsItsName(t *testing.T) {
+	w := newWorld(t, withCode(t, opus.Options{OldName: "digits"}, "part_*", "part_0[0-9]"))
+	job := w.alice().post(w.base+"/rest/digits", "PHASE", "RUN")
+	w.complete(coordtest.JobID(job))
+	if got, want := ids(w.alice().read(job).Results), "summary part_00 parts "; !strings.HasPrefix(got, want) {
+		t.Errorf("the results are %q, want first %q", got, want)
+	}
+	w.alice().wantText(w.alice().get(http.StatusOK, job+"/results/parts").Text(), "second\n")
+}
+
 func TestLinksAsInputs(t *testing.T) {
 	w := newWorld(t)
 	alice := w.alice()

@@ -6,12 +6,14 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/shared/definition"
 	"consort/shared/opus"
 	"consort/shared/uws"
 )
@@ -67,6 +69,11 @@ type namedFile struct {
 	file
 }
 
+// isOneResult reports whether an output has a pattern without "*", whose last file OPUS offers under the declared name.
+func isOneResult(o *definition.Output) bool {
+	return o != nil && o.NameFrom == "" && !strings.Contains(o.File, "*")
+}
+
 // namedFiles returns all files that a job has made. Those of collections have their names as id, unless another result
 // has it: clients save results under their ids.
 func namedFiles(ctx context.Context, service *jobs.Service, j *jobs.Job) (all []namedFile, err error) {
@@ -84,7 +91,7 @@ func namedFiles(ctx context.Context, service *jobs.Service, j *jobs.Job) (all []
 		}
 		for _, f := range files {
 			id := opus.OldResult(j.Definition, o.Id)
-			if o.Collection {
+			if o.Collection && (f.number < len(files) || !isOneResult(j.Definition.Output(o.Id))) {
 				id = path.Base(f.Path)
 			}
 			if taken[id] {

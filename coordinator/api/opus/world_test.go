@@ -42,8 +42,8 @@ func readVOTable(t *testing.T) []byte {
 }
 
 // withCode publishes the description of the tests.
-func withCode(t *testing.T, o opus.Options) func(*coordinator.Config) {
-	code, err := opus.Convert(readVOTable(t), o)
+func withCode(t *testing.T, o opus.Options, replace ...string) func(*coordinator.Config) {
+	code, err := opus.Convert([]byte(strings.NewReplacer(replace...).Replace(string(readVOTable(t)))), o)
 	if err != nil || code.Bundle == nil {
 		t.Fatalf("convert the description: %v, %v", err, code)
 	}
