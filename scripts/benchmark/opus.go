@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"consort/coordinator/auth"
 	"consort/shared/opus/opustest"
@@ -52,9 +56,11 @@ func importOpus(ctx context.Context, b *bench, jobs int) (f opusFigures, err err
 		return f, err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
-	syscall.Sync() // the disk has nothing left to write
 
 	for _, took := range []*time.Duration{&f.first, &f.again} {
+		if err := dropFromCache(filepath.Join(dir, "var")); err != nil {
+			return f, err
+		}
 		begin := time.Now()
 		p, err := b.start(dir, nil, "consort", "opus", "import", "var", "--settings", "settings.env", "--zone", "UTC",
 			"--server", s.url(), "--token", operator)
@@ -76,6 +82,29 @@ func importOpus(ctx context.Context, b *bench, jobs int) (f opusFigures, err err
 		}
 	}
 	return f, nil
+}
+
+// dropFromCache makes the files of a folder come from the disk, as those of old jobs do. Otherwise only the smaller
+// installation might be in the page cache.
+func dropFromCache(folder string) error {
+	syscall.Sync()
+	var files errgroup.Group
+	files.SetLimit(32)
+	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		files.Go(func() error {
+			f, err := os.Open(path)
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+		})
+		return nil
+	})
+	return errors.Join(err, files.Wait())
 }
 
 // ownMemory returns the resident memory without mapped files, which the kernel can drop.

@@ -95,6 +95,7 @@ type Summary struct {
 	Started    time.Time `json:"started,omitzero"`
 	Ended      time.Time `json:"ended,omitzero"`
 	Reason     string    `json:"reason,omitempty"`
+	FormerID   string    `json:"formerId,omitempty"` // of an imported job, in the system that it comes from
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase

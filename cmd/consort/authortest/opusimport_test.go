@@ -172,11 +172,28 @@ func TestOpusImport(t *testing.T) {
 		t.Errorf("%+v, %v; want NJOBS_MAX, and the name as address", account, err)
 	}
 
+	// The fifth version is only in the folder of a job, which is not read again.
 	w.operator.ok("job delete --yes", jobs["aborted"].ID)
-	if r := w.runImport(0); r.Jobs != (move.Counts{Kept: 11, Deleted: 1}) || r.Versions != (move.Counts{Kept: 5}) ||
+	if r := w.runImport(0); r.Jobs != (move.Counts{Kept: 11, Deleted: 1}) || r.Versions != (move.Counts{Kept: 4}) ||
 		r.Users != (move.Counts{Kept: 4}) || len(w.jobs()) != 11 {
 		t.Errorf("a second run: %+v; want that nothing is added, not even the deleted job", r.Summary)
 	}
+}
+
+func TestOpusImportOfSeveralBatches(t *testing.T) {
+	w := newOpusWorld(t, "")
+	w.change(func(in *opustest.Installation) {
+		for i := range 520 {
+			in.AddJob(opustest.Job{ID: fmt.Sprint("b000", i), Phase: "PENDING", Code: opustest.Cut, Owner: opustest.Ann,
+				Created: time.Unix(1.6e9+int64(i), 0)})
+		}
+	})
+	for _, want := range []move.Counts{{Added: 532}, {Kept: 532}} {
+		if r := w.runImport(0); r.Jobs != want || len(r.DeletedInOpus) > 0 {
+			t.Errorf("%+v; want %+v", r.Summary, want)
+		}
+	}
+	w.CheckLinks(t, w.URL+"/opus", opustest.IsOwner)
 }
 
 func TestOpusImportWithoutChecks(t *testing.T) {
@@ -209,8 +226,12 @@ func TestOpusImportFollowsChangesInOpus(t *testing.T) {
 		in.AddCode("saved/cut_spectrum_v1_2024-08-01T10:00:00", opustest.Cut)
 		in.AddCode("cut_spectrum", edited)
 		in.Exec("UPDATE users SET roles = 'cut_spectrum' WHERE name = ?", opustest.Ben.Name)
+		in.Exec("DELETE FROM jobs WHERE run_id IN ('failed', 'not-started')")
 	})
 	r := w.runImport(0)
+	if jobs := w.jobs(); !slices.Equal(r.DeletedInOpus, []string{jobs["not-started"].ID, jobs["failed"].ID}) {
+		t.Errorf("deleted in OPUS: %v; want the jobs not-started and failed", r.DeletedInOpus)
+	}
 	if want := []string{"countwords@1", "cut-spectrum@1.0.1"}; !slices.Equal(r.Current, want) || r.Versions.Added != 1 {
 		t.Errorf("%+v; want one new version, and %v", r.Summary, want)
 	}
@@ -336,7 +357,7 @@ func TestOpusImportCanBeInterrupted(t *testing.T) {
 		}
 		cancel()
 	}
-	if r := w.runImport(0); runs < 10 || r.Jobs != (move.Counts{Kept: 12}) || r.Versions != (move.Counts{Kept: 5}) || len(w.jobs()) != 12 {
+	if r := w.runImport(0); runs < 10 || r.Jobs != (move.Counts{Kept: 12}) || r.Versions != (move.Counts{Kept: 4}) || len(w.jobs()) != 12 {
 		t.Errorf("after %d runs: %+v; want each job and version once", runs, r.Summary)
 	}
 	w.operator.want(0, "withdrawn", "definition show cut-spectrum@0.1")

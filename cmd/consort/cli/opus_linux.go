@@ -178,6 +178,7 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 		leftOut = append(leftOut, noteLine(n))
 	}
 	section("Left out:", "", leftOut, "")
+	section("OPUS has deleted these jobs after their import. To delete them here too:", "consort job rm ", r.DeletedInOpus, "")
 	var invited []string
 	for _, name := range r.Invite { // users have chosen these names
 		invited = append(invited, a.system.quote(name))

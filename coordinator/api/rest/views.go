@@ -25,7 +25,7 @@ func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
 		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
-		Reason: h.Scheduler.Explain(j),
+		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(),
 	}
 }
 

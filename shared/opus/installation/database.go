@@ -83,7 +83,11 @@ func openSQLite(name string) (*database, error) {
 	}
 	address := url.URL{Scheme: "file", Path: name, RawQuery: "_pragma=synchronous(off)&_pragma=trusted_schema(off)"}
 	db, err := sql.Open("sqlite", address.String())
-	return &database{db}, err
+	if err != nil {
+		return nil, err
+	}
+	db.SetMaxIdleConns(Readers + 1)
+	return &database{db}, nil
 }
 
 // copySQLite copies a database with its journal, again if it was written meanwhile. Opening the original with SQLite

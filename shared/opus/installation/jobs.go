@@ -14,6 +14,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// Readers is how many jobs can be read at the same time without new connections to the database.
+const Readers = 8
+
 // Job is a row of the table of jobs.
 type Job struct {
 	ID, Code, Phase         string
@@ -53,6 +56,12 @@ type Result struct {
 func (in *Installation) CountJobs(ctx context.Context) (n int, err error) {
 	err = in.db.QueryRowContext(ctx, "SELECT count(*) FROM jobs").Scan(&n)
 	return n, err
+}
+
+// HasJob reports whether the database has a job.
+func (in *Installation) HasJob(ctx context.Context, id string) (has bool, err error) {
+	err = in.db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1 FROM jobs WHERE jobid = ?)", id).Scan(&has)
+	return has, err
 }
 
 // EachJob calls use with each job, oldest first. A job comes after those whose results it used.

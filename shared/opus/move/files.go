@@ -47,7 +47,7 @@ func (r *jobReader) readFile(ctx context.Context, name, at string, e installatio
 	case isMissing(err) && r.archived:
 		return userapi.ImportedFile{}, errMissing
 	case isMissing(err):
-		if r.MissingFiles++; errors.Is(err, fs.ErrNotExist) {
+		if r.missing++; errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%s is missing", at)
 		}
 		r.note("%v; the job is imported without it", err)
@@ -55,7 +55,7 @@ func (r *jobReader) readFile(ctx context.Context, name, at string, e installatio
 	case err != nil:
 		return userapi.ImportedFile{}, err
 	case e.Hash != "" && len(e.Hash) == len(old) && !strings.EqualFold(e.Hash, old):
-		r.ChangedFiles++
+		r.changed++
 		r.note("%s differs from the hash that OPUS stored, %s; it is imported as it is now", at, e.Hash)
 	case e.Hash != "" && len(e.Hash) != len(old):
 		r.note("%s was not compared: its hash %s is not of the kind SHA_ALGO names", at, e.Hash)

@@ -38,6 +38,12 @@ type version struct {
 	number     string
 }
 
+// jobCopy is the copy of its code that a job got when it started.
+type jobCopy struct {
+	version   *version // nil if the copy is missing or damaged
+	isMissing bool
+}
+
 func sourceOf(d installation.Description) [sha256.Size]byte {
 	return sha256.Sum256(fmt.Appendf(nil, "%d %t %s%s", len(d.VOTable), d.Script == nil, d.VOTable, d.Script))
 }
@@ -47,7 +53,7 @@ func contentOf(sha256Of func(path string) string) string {
 	return sha256Of(opus.DescriptionFile) + " " + sha256Of(opus.ScriptFile)
 }
 
-// findCodes reads the descriptions below jdl/ and the copies of all jobs.
+// findCodes reads the descriptions below jdl/ and the copies of the jobs that the server lacks.
 func (m *mover) findCodes(ctx context.Context) error {
 	m.codes = map[string]*code{}
 	descriptions, err := m.From.Descriptions()
@@ -61,21 +67,31 @@ func (m *mover) findCodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	read, withJobs := 0, map[string]bool{}
-	err = m.From.EachJob(ctx, func(j *installation.Job) error {
-		read++
-		m.Progress(fmt.Sprintf("looking for earlier codes: %d of %d jobs", read, total))
-		if j.Err != nil {
-			return nil
-		}
-		withJobs[j.Code] = true
-		if d := m.From.DescriptionOf(j); d.Err == nil { // moveJobs reports the others
-			m.addDescription(d)
+	m.copies = make([]jobCopy, total)
+	withJobs := map[string]bool{}
+	err = m.eachGroup(ctx, func(rows []row) error {
+		m.Progress(fmt.Sprintf("looking for earlier codes: %d of %d jobs", rows[0].place, total))
+		copies := readNeeded(rows, func(r row) installation.Description { return m.From.DescriptionOf(r.Job) })
+		for i, r := range rows {
+			if r.Err != nil {
+				continue
+			}
+			withJobs[r.Code] = true
+			d := copies[i]
+			if !r.isNeeded() {
+				if m.hasValidated(r.Code) { // its version is on the server already
+					continue
+				}
+				d = m.From.DescriptionOf(r.Job)
+			}
+			if m.copies[r.place].isMissing = errors.Is(d.Err, fs.ErrNotExist); d.Err == nil { // moveJobs reports the others
+				m.copies[r.place].version = m.addDescription(d)
+			}
 		}
 		return nil
 	})
 	for old := range withJobs {
-		if c := m.codes[old]; c == nil || !slices.ContainsFunc(c.versions, isValidated) {
+		if !m.hasValidated(old) {
 			m.addDescription(placeholder(old))
 		}
 	}
@@ -85,6 +101,10 @@ func (m *mover) findCodes(ctx context.Context) error {
 		})
 	}
 	return err
+}
+
+func (m *mover) hasValidated(old string) bool {
+	return m.codes[old] != nil && slices.ContainsFunc(m.codes[old].versions, isValidated)
 }
 
 func isValidated(v *version) bool { return v.Kind != installation.Unchecked }
@@ -99,7 +119,8 @@ func placeholder(old string) installation.Description {
 			"<DESCRIPTION>OPUS had jobs of this code, but no description.</DESCRIPTION></RESOURCE></VOTABLE>\n")}
 }
 
-func (m *mover) addDescription(d installation.Description) {
+// addDescription returns the version that has a description, or nil if that is damaged.
+func (m *mover) addDescription(d installation.Description) *version {
 	c := m.codes[d.Code]
 	if c == nil {
 		c = &code{old: d.Code, bySource: map[[sha256.Size]byte]*version{}}
@@ -112,7 +133,7 @@ func (m *mover) addDescription(d installation.Description) {
 		if err != nil {
 			c.bySource[source] = nil
 			m.leaveOut(&m.Versions, "code", d.Code, fmt.Sprintf("%s: %v", d.Path, err))
-			return
+			return nil
 		}
 		content := contentOf(func(path string) string { return hashOf(string(converted.Files[path])) })
 		if i := slices.IndexFunc(c.versions, func(v *version) bool { return v.content == content }); i >= 0 {
@@ -124,11 +145,12 @@ func (m *mover) addDescription(d installation.Description) {
 		c.bySource[source] = v
 	}
 	if v == nil || d.Kind == installation.Unchecked {
-		return
+		return v
 	}
 	if v.Kind = min(v.Kind, d.Kind); !d.Date.IsZero() && (v.Date.IsZero() || d.Date.Before(v.Date)) {
 		v.Date = d.Date
 	}
+	return v
 }
 
 // convert makes a definition with the settings of the installation.
@@ -166,13 +188,12 @@ func setDefaults(o *opus.Options, s installation.Settings) (err error) {
 }
 
 // versionOf returns the version that a job ran or, if it has not started, will run. It is nil if none is on the server.
-func (m *mover) versionOf(j *installation.Job, note func(format string, args ...any)) *version {
+func (m *mover) versionOf(j *installation.Job, own jobCopy, note func(format string, args ...any)) *version {
 	c := m.codes[j.Code]
 	if c == nil {
 		return nil
 	}
-	d := m.From.DescriptionOf(j)
-	if v := c.bySource[sourceOf(d)]; d.Err == nil && v != nil && v.definition != nil && j.Phase != "PENDING" {
+	if v := own.version; v != nil && v.definition != nil && j.Phase != "PENDING" {
 		return v
 	}
 	var found *version
@@ -185,7 +206,7 @@ func (m *mover) versionOf(j *installation.Job, note func(format string, args ...
 			found = v
 		}
 	}
-	if found != nil && found.Path != placeholderPath && (!j.Started.IsZero() || !errors.Is(d.Err, fs.ErrNotExist)) {
+	if found != nil && found.Path != placeholderPath && (!j.Started.IsZero() || !own.isMissing) {
 		note("its copy of the code is missing or damaged, so it names the version of its time, %s", found.number)
 	}
 	return found

@@ -3,13 +3,10 @@ package move
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
+	"sync"
 
-	"consort/shared/opus"
 	"consort/shared/opus/installation"
 	"consort/shared/userapi"
 )
@@ -22,7 +19,77 @@ const (
 	batchText  = userapi.MaxImportBytes / 8 // JSON can need six bytes for one
 )
 
-const unendedMessage = "had not ended when it was moved from OPUS"
+// row is a job of OPUS.
+type row struct {
+	*installation.Job
+	place   int                   // among all jobs, from 0
+	outcome userapi.ImportOutcome // what the server would do with it
+}
+
+// isNeeded reports whether the files of a job must be read.
+func (r row) isNeeded() bool {
+	return r.Err == nil && (r.outcome.Outcome == userapi.ImportAdded || r.outcome.Outcome == userapi.ImportReplaced)
+}
+
+// eachGroup calls use with all jobs in their order, as many at a time as are read in parallel. Most files of OPUS are
+// small and in no cache, so a single reader would mostly wait for the disk.
+func (m *mover) eachGroup(ctx context.Context, use func([]row) error) error {
+	var rows []row
+	flush := func() error {
+		if err := m.checkRows(ctx, rows); err != nil {
+			return fmt.Errorf("ask for the imported jobs: %w", err)
+		}
+		for group := range slices.Chunk(rows, installation.Readers) {
+			if err := use(group); err != nil {
+				return err
+			}
+		}
+		rows = nil
+		return nil
+	}
+	place := 0
+	err := m.From.EachJob(ctx, func(j *installation.Job) error {
+		if rows, place = append(rows, row{Job: j, place: place}), place+1; len(rows) < batchJobs {
+			return nil
+		}
+		return flush()
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (m *mover) checkRows(ctx context.Context, rows []row) error {
+	var sound []*row
+	var formerIDs []string
+	for i := range rows {
+		if rows[i].Err == nil {
+			sound, formerIDs = append(sound, &rows[i]), append(formerIDs, rows[i].ID)
+		}
+	}
+	if len(sound) == 0 {
+		return nil
+	}
+	outcomes, err := m.To.CheckImport(ctx, m.source, formerIDs)
+	for i, o := range outcomes[:min(len(outcomes), len(sound))] {
+		sound[i].outcome = o
+	}
+	return err
+}
+
+// readNeeded calls read for all needed jobs at the same time, and returns the results in the places of their rows.
+func readNeeded[T any](rows []row, read func(row) T) []T {
+	results := make([]T, len(rows))
+	var readers sync.WaitGroup
+	for i, r := range rows {
+		if r.isNeeded() {
+			readers.Go(func() { results[i] = read(r) })
+		}
+	}
+	readers.Wait()
+	return results
+}
 
 // batch is jobs with their files.
 type batch struct {
@@ -32,237 +99,112 @@ type batch struct {
 	text  int
 }
 
-func (m *mover) moveJobs(ctx context.Context) error {
-	total, err := m.From.CountJobs(ctx)
+func (b *batch) add(r *jobReader) {
+	b.jobs, b.files = append(b.jobs, r.imported), append(b.files, r.files...)
+	b.bytes, b.text = b.bytes+r.bytes, b.text+r.text
+}
+
+func (b *batch) isFull() bool {
+	return len(b.jobs) >= batchJobs || len(b.files) >= batchFiles || b.bytes >= batchBytes || b.text >= batchText
+}
+
+// moveJobs reads the next batch while the server stores the last one.
+func (m *mover) moveJobs(ctx context.Context) (err error) {
+	b, awaitSent := new(batch), func() error { return nil }
+	send := func() error {
+		if err := awaitSent(); err != nil || len(b.jobs) == 0 {
+			return err
+		}
+		b, awaitSent = new(batch), m.send(ctx, b)
+		return nil
+	}
+	defer func() { err = cmp.Or(awaitSent(), err) }()
+
+	err = m.eachGroup(ctx, func(rows []row) error {
+		progress := fmt.Sprintf("jobs: %d of %d", rows[0].place, len(m.copies))
+		m.Progress(progress)
+		readers := readNeeded(rows, func(r row) *jobReader { return m.readJob(ctx, r, progress) })
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		for i, r := range rows {
+			if m.take(r, readers[i], b); b.isFull() {
+				if err := send(); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	var rows []*installation.Job
-	err = m.From.EachJob(ctx, func(j *installation.Job) (err error) {
-		if j.Err != nil {
-			m.leaveOut(&m.Jobs, "job", j.ID, j.Err)
-		} else if rows = append(rows, j); len(rows) == batchJobs {
-			err, rows = m.moveRows(ctx, rows, total), rows[:0]
+	return send()
+}
+
+// take adds a job to a batch, or counts why it is not sent. read is nil if the job is not needed.
+func (m *mover) take(r row, read *jobReader, b *batch) {
+	switch {
+	case r.Err != nil:
+		m.leaveOut(&m.Jobs, "job", r.ID, r.Err)
+		return
+	case read == nil:
+		m.record(&m.Jobs, "job", r.ID, r.outcome)
+		return
+	}
+	for _, text := range read.notes {
+		m.note("job", r.ID, "%s", text)
+	}
+	if read.err != nil {
+		m.leaveOut(&m.Jobs, "job", r.ID, read.err)
+		return
+	}
+	m.Files, m.Bytes = m.Files+len(read.files), m.Bytes+read.bytes
+	m.MissingFiles, m.ChangedFiles = m.MissingFiles+read.missing, m.ChangedFiles+read.changed
+	if m.DryRun {
+		m.record(&m.Jobs, "job", r.ID, r.outcome)
+	} else {
+		b.add(read)
+	}
+}
+
+// send begins to import a batch. await waits for the end, and counts the outcomes once.
+func (m *mover) send(ctx context.Context, b *batch) (await func() error) {
+	var outcomes []userapi.ImportOutcome
+	done := make(chan error, 1)
+	go func() {
+		err := m.To.ImportFiles(ctx, b.files)
+		if err != nil {
+			err = fmt.Errorf("send the files of job %s and later ones: %w", b.jobs[0].FormerID, err)
+		} else {
+			outcomes, err = m.sendJobs(ctx, b.jobs)
+		}
+		done <- err
+	}()
+	return sync.OnceValue(func() error {
+		err := <-done
+		for i, o := range outcomes {
+			m.record(&m.Jobs, "job", b.jobs[i].FormerID, o)
 		}
 		return err
 	})
-	if err != nil || len(rows) == 0 {
-		return err
-	}
-	return m.moveRows(ctx, rows, total)
-}
-
-// moveRows reads the files of only those jobs that the server lacks.
-func (m *mover) moveRows(ctx context.Context, rows []*installation.Job, total int) error {
-	formerIDs := make([]string, len(rows))
-	for i, j := range rows {
-		formerIDs[i] = j.ID
-	}
-	outcomes, err := m.To.CheckImport(ctx, m.source, formerIDs)
-	if err != nil {
-		return fmt.Errorf("ask for the imported jobs: %w", err)
-	}
-	b := new(batch)
-	for i, j := range rows {
-		done := m.Jobs.Added + m.Jobs.Replaced + m.Jobs.Kept + m.Jobs.Deleted + m.Jobs.LeftOut + len(b.jobs)
-		r := &jobReader{mover: m, job: j, progress: fmt.Sprintf("jobs: %d of %d", done, total)}
-		m.Progress(r.progress)
-		if o := outcomes[i]; o.Outcome != userapi.ImportAdded && o.Outcome != userapi.ImportReplaced {
-			m.record(&m.Jobs, "job", j.ID, o)
-			continue
-		}
-		job, err := r.read(ctx)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		} else if err != nil {
-			m.leaveOut(&m.Jobs, "job", j.ID, err)
-			continue
-		}
-		m.Files += len(r.files)
-		m.Bytes += r.bytes
-		if m.DryRun {
-			m.record(&m.Jobs, "job", j.ID, outcomes[i])
-			continue
-		}
-		b.jobs, b.files, b.bytes, b.text = append(b.jobs, job), append(b.files, r.files...), b.bytes+r.bytes, b.text+r.text
-		if len(b.files) >= batchFiles || b.bytes >= batchBytes || b.text >= batchText {
-			if err := m.send(ctx, b); err != nil {
-				return err
-			}
-		}
-	}
-	return m.send(ctx, b)
-}
-
-// send imports the jobs of a batch, and empties it.
-func (m *mover) send(ctx context.Context, b *batch) error {
-	if len(b.jobs) == 0 {
-		return nil
-	}
-	if err := m.To.ImportFiles(ctx, b.files); err != nil {
-		return fmt.Errorf("send the files of job %s and later ones: %w", b.jobs[0].FormerID, err)
-	}
-	if err := m.sendJobs(ctx, b.jobs); err != nil {
-		return err
-	}
-	*b = batch{}
-	return nil
 }
 
 // sendJobs halves a list that is refused as a whole, until it has found the job that is the reason.
-func (m *mover) sendJobs(ctx context.Context, jobs []userapi.ImportedJob) error {
+func (m *mover) sendJobs(ctx context.Context, jobs []userapi.ImportedJob) ([]userapi.ImportOutcome, error) {
 	outcomes, err := m.To.ImportJobs(ctx, m.source, jobs)
 	switch {
 	case isRefusal(err) && len(jobs) == 1:
-		m.leaveOut(&m.Jobs, "job", jobs[0].FormerID, err)
+		return []userapi.ImportOutcome{{Outcome: userapi.ImportRefused, Notes: []string{err.Error()}}}, nil
 	case isRefusal(err):
-		if err := m.sendJobs(ctx, jobs[:len(jobs)/2]); err != nil {
-			return err
+		first, err := m.sendJobs(ctx, jobs[:len(jobs)/2])
+		if err != nil {
+			return first, err
 		}
-		return m.sendJobs(ctx, jobs[len(jobs)/2:])
+		second, err := m.sendJobs(ctx, jobs[len(jobs)/2:])
+		return append(first, second...), err
 	case err != nil:
-		return fmt.Errorf("import job %s and later ones: %w", jobs[0].FormerID, err)
+		return nil, fmt.Errorf("import job %s and later ones: %w", jobs[0].FormerID, err)
 	}
-	for i, o := range outcomes {
-		m.record(&m.Jobs, "job", jobs[i].FormerID, o)
-	}
-	return nil
-}
-
-// jobReader reads one job with its files.
-type jobReader struct {
-	*mover
-	job      *installation.Job
-	progress string
-
-	files []userapi.ImportFile
-	bytes int64
-	text  int // about the size of its values
-	// archived jobs may have lost their files on purpose, so each missing one is no news.
-	archived bool
-}
-
-func (r *jobReader) note(format string, args ...any) { r.mover.note("job", r.job.ID, format, args...) }
-
-var archivedMessage = regexp.MustCompile(`Job archived \(phase was (\w+)\)`)
-
-func (r *jobReader) read(ctx context.Context) (job userapi.ImportedJob, err error) {
-	j := r.job
-	owner, hasOwner := r.owners[j.Owner]
-	if !hasOwner {
-		return job, fmt.Errorf("its owner %s was left out", j.Owner.Name)
-	}
-	v := r.versionOf(j, r.note)
-	if v == nil {
-		return job, fmt.Errorf("its code %s was left out", j.Code)
-	}
-	job = userapi.ImportedJob{FormerID: j.ID, Definition: r.codes[j.Code].name + "@" + v.number, Owner: owner,
-		Label: j.Label, Phase: j.Phase, Public: !r.From.Settings.CheckOwner, Message: j.Message, BatchID: j.BatchID,
-		Created: j.Created, Started: j.Started, Ended: j.Ended, RunLimitSeconds: int64(j.RunLimit.Seconds())}
-	r.archived, r.text = j.Phase == "ARCHIVED", len(j.Message)
-	if err := r.readFields(ctx, &job, v); err != nil {
-		return job, err
-	}
-	if j.Phase != "PENDING" {
-		if err := r.readResults(ctx, &job, v); err != nil {
-			return job, err
-		}
-	}
-	if m := archivedMessage.FindStringSubmatch(j.Message); r.archived && len(job.Results)+len(job.Logs) > 0 {
-		job.Phase, job.Message = "COMPLETED", strings.Trim(archivedMessage.ReplaceAllString(j.Message, ""), ". ")
-		if m != nil && m[1] != "ARCHIVED" {
-			job.Phase = m[1]
-		}
-		if err := r.keepArchived(ctx, &job); err != nil {
-			return job, err
-		}
-	}
-	switch job.Phase {
-	case "PENDING", "COMPLETED", "ERROR", "ABORTED", "ARCHIVED":
-	case "QUEUED", "EXECUTING", "HELD", "SUSPENDED", "UNKNOWN":
-		job.Phase, job.Message, job.Unended = "ERROR", unendedMessage, true
-	default:
-		return job, fmt.Errorf("%q is not a phase", job.Phase)
-	}
-	return job, nil
-}
-
-// keepArchived leaves a job ARCHIVED if OPUS has deleted its results, and only logs are left.
-func (r *jobReader) keepArchived(ctx context.Context, job *userapi.ImportedJob) error {
-	results, err := r.From.Results(ctx, r.job)
-	if len(results) > 0 && len(job.Results) == 0 {
-		job.Phase, job.Message, job.Logs = r.job.Phase, r.job.Message, nil
-	} else if missing := len(results) - len(job.Results); missing > 0 {
-		r.MissingFiles += missing
-		r.note("is archived, and %d of its %d results are missing", missing, len(results))
-	}
-	return err
-}
-
-func (r *jobReader) readFields(ctx context.Context, job *userapi.ImportedJob, v *version) error {
-	fields, err := r.From.Fields(ctx, r.job)
-	if err != nil {
-		return err
-	}
-	for _, f := range fields {
-		name, declared := opus.Field(v.definition, f.Name)
-		if !declared {
-			name = f.Name
-		}
-		r.text += len(f.Name) + len(f.Text) + 50
-		if !declared && slices.Contains([]string{"runId", "executionDuration", "destruction"}, name) {
-			continue // the job itself has these
-		}
-		if f.Path != "" {
-			file, err := r.readFile(ctx, name, f.Path, f.Entity)
-			if err == nil {
-				job.Inputs = append(job.Inputs, file)
-				continue
-			} else if !errors.Is(err, errMissing) {
-				return err
-			}
-		}
-		job.Values = append(job.Values, userapi.ImportedValue{Name: name, Value: f.Text})
-	}
-	return nil
-}
-
-// logFiles has the names of logs on the server, and those of their files.
-var logFiles = [][2]string{{"stdout", "stdout.log"}, {"stderr", "stderr.log"}, {"provenance.json", "provenance.json"},
-	{"provenance.xml", "provenance.xml"}, {"provenance.svg", "provenance.svg"}}
-
-func (r *jobReader) readResults(ctx context.Context, job *userapi.ImportedJob, v *version) error {
-	results, err := r.From.Results(ctx, r.job)
-	if err != nil {
-		return err
-	}
-	known := map[string]bool{}
-	for _, result := range results {
-		name, _ := opus.Result(v.definition, result.Name)
-		known[result.Path], r.text = true, r.text+len(result.Path)+50
-		file, err := r.readFile(ctx, cmp.Or(name, result.Name), result.Path, result.Entity)
-		if errors.Is(err, errMissing) {
-			continue
-		} else if err != nil {
-			return err
-		}
-		file.ContentType = result.ContentType
-		job.Results = append(job.Results, file)
-	}
-	if err := r.noteUnlisted(known); err != nil {
-		return err
-	}
-	for _, log := range logFiles {
-		sum, _, err := r.hash(ctx, "jobdata/"+r.job.ID+"/"+log[1])
-		switch {
-		case err == nil:
-			job.Logs = append(job.Logs, userapi.ImportedFile{Name: log[0], SHA256: sum})
-		case errors.Is(err, installation.ErrLink), errors.Is(err, installation.ErrNoFile):
-			r.MissingFiles++
-			r.note("%v", err)
-		case !isMissing(err):
-			return err
-		}
-	}
-	return nil
+	return outcomes, nil
 }

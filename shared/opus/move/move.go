@@ -19,7 +19,7 @@ type Config struct {
 	To *userapi.Client
 	// DryRun reads everything, and changes nothing on the server.
 	DryRun bool
-	// Progress gets a line for the user, many times a second.
+	// Progress gets a line for the user, many times a second, and from several goroutines.
 	Progress func(text string)
 	// Note gets what the operator should know about one code, account or job, as soon as it is known.
 	Note func(Note)
@@ -62,6 +62,8 @@ type Summary struct {
 	Restricted []string `json:"restricted"`
 	// Invite has the users who had a password.
 	Invite []string `json:"invite"`
+	// DeletedInOpus has the ids here of the jobs that OPUS has deleted since an earlier run imported them.
+	DeletedInOpus []string `json:"deletedInOpus"`
 }
 
 // Complete reports whether nothing was left out that a later run could bring.
@@ -76,6 +78,7 @@ type mover struct {
 	accounts []*installation.Account
 	owners   map[installation.Login]string // names on the server; empty for anonymous
 	codes    map[string]*code              // by old name
+	copies   []jobCopy                     // one for each job, in their order
 	groups   map[string]userapi.Group
 	rules    map[string]userapi.Access // by the name of the definition
 	// applications has the names on the server of those that are there, by their tokens.
@@ -85,9 +88,9 @@ type mover struct {
 // Run moves an installation. A damaged code, account or job is a note, not an error. The summary is never nil.
 func Run(ctx context.Context, c Config) (*Summary, error) {
 	m := &mover{Config: c, source: c.From.Settings.BaseURL, owners: map[installation.Login]string{},
-		Summary: Summary{Current: []string{}, Restricted: []string{}, Invite: []string{}}}
+		Summary: Summary{Current: []string{}, Restricted: []string{}, Invite: []string{}, DeletedInOpus: []string{}}}
 	for _, step := range []func(context.Context) error{m.checkServer, m.findCodes, m.readRights, m.moveUsers,
-		m.moveCodes, m.moveApplications, m.restrictAll, m.limitJobs, m.moveJobs, m.noteLooseFiles} {
+		m.moveCodes, m.moveApplications, m.restrictAll, m.limitJobs, m.findDeletedJobs, m.moveJobs, m.noteLooseFiles} {
 		if err := step(ctx); err != nil {
 			return &m.Summary, err
 		}
