@@ -420,11 +420,17 @@ func (w *world) searchSecret(t *testing.T) {
 			t.Errorf("%s is open to others: %v %v", dir, info, err)
 		}
 	}
+	unlessRemoved := func(err error) error { // a stopped agent in this process may still remove a large folder
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
 	searched := 0
 	err := filepath.WalkDir(w.dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
-			return err
+			return unlessRemoved(err)
 		case slices.Contains(private, path):
 			return filepath.SkipDir
 		case !d.Type().IsRegular():
@@ -435,7 +441,7 @@ func (w *world) searchSecret(t *testing.T) {
 		if err == nil && bytes.Contains(data, []byte(password)) {
 			t.Errorf("the secret is in %s", strings.TrimPrefix(path, w.dir))
 		}
-		return err
+		return unlessRemoved(err)
 	})
 	if err != nil || searched == 0 {
 		t.Errorf("searched %d files: %v", searched, err)
