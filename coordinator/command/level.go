@@ -28,8 +28,10 @@ const (
 	LevelPortals = 7
 	// LevelImports adds jobs, users and tokens that are imported from another system, and definitions that run its codes.
 	LevelImports = 8
+	// LevelOperations adds what operators of a federation plan and measure; docs/reference/feature-levels.md has the list.
+	LevelOperations = 9
 
-	newestLevel = LevelImports
+	newestLevel = LevelOperations
 )
 
 // NeededLevel returns the level from which a command may be in the log.
