@@ -42,6 +42,7 @@ const (
 	SetWebhook                     // User: choose where the user gets notices of jobs
 	PutJobFirst                    // Cluster: put a job before the jobs of all owners
 	ReadCluster                    // Cluster: the status of the coordinators
+	ReadAttention                  // Site: what needs attention there; Cluster: at any site at all
 	ManageCluster                  // Cluster: add and remove coordinators, get their keys and all data
 	Import                         // Cluster: add the jobs and accounts of another system
 )
@@ -51,11 +52,11 @@ const (
 var scopes = map[string][]Action{
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts, ReadOwnAccount,
+		ReadCluster, ReadAttention, ReadDrafts, ReadOwnAccount,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, ReadAttention, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -215,6 +216,9 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return user.has(state.RoleAuthor + o.name)
 	case ManageSite:
 		return user.has(state.RoleSiteAdmin + o.name)
+	case ReadAttention:
+		return auditor || user.has(state.RoleSiteAdmin+o.name) ||
+			o.kind == clusterObject && user != nil && slices.ContainsFunc(user.Roles, isSiteAdminRole)
 	case ReadAudit:
 		return auditor || user != nil && o.kind == userObject && user.Name == o.name
 	case ManageTokens, SetWebhook:
@@ -226,6 +230,8 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 func isAuthorRole(role string) bool {
 	return role == state.RoleNewAuthor || strings.HasPrefix(role, state.RoleAuthor)
 }
+
+func isSiteAdminRole(role string) bool { return strings.HasPrefix(role, state.RoleSiteAdmin) }
 
 // account is a user who is not disabled; nil for anonymous callers and unknown users.
 type account struct{ *state.User }

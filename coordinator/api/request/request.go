@@ -35,6 +35,9 @@ type Info struct {
 	Client    string         // IP address of the client, not of a proxy
 	CanLogin  bool           // there are users
 	IsAuthor  bool           // the principal may publish definitions
+
+	IsAdmin      bool // the principal may see what needs attention, at least at one site
+	ReadsCluster bool // the principal is an operator or an auditor
 }
 
 type infoKey struct{}
