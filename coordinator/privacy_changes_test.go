@@ -116,6 +116,10 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/aliases/:name"}:                 {""},
 	{"POST", "/api/v1/uploads/check"}:                   {`{"definition":"MARK-code","files":[{"size":1}]}`},
 
+	{"POST", "/api/v1/cluster/backup/state"}: {""},
+	{"POST", "/api/v1/cluster/backup/files"}: {`{"sha256":[]}`},
+	{"PUT", "/api/v1/cluster/backup/last"}:   {`{"time":"2026-01-31T12:00:00Z"}`},
+
 	{"POST", "/api/v1/imports/applications"}: {
 		`{"name":"portal","tokenSha256":"` + strings.Repeat("ab", 32) + `","codes":["MARK-code"]}`,
 	},

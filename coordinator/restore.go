@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/atomicfile"
 	"consort/shared/backupfile"
+	"consort/shared/backupstore"
 )
 
 // Values of Identity.Unfinished. With one of them, no node starts in the folder, and the command can be repeated.
@@ -41,11 +42,9 @@ func checkFinished(dir string, id replica.Identity) error {
 
 // Restore makes the data folder of a cluster of one from a backup. dir must be empty, or be left by a Restore that
 // failed.
-func Restore(ctx context.Context, from io.Reader, dir string, log *slog.Logger) (s backupfile.Summary, err error) {
-	backup, err := backupfile.NewReader(from)
-	if err != nil {
-		return s, err
-	}
+func Restore(
+	ctx context.Context, backup *backupstore.Backup, dir string, log *slog.Logger,
+) (s backupfile.Summary, err error) {
 	f := &stoppedFolder{dir: dir, log: log}
 	switch f.identity, err = replica.ReadIdentity(dir); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -150,13 +149,13 @@ func (f *stoppedFolder) openState() (err error) {
 	return f.state.WaitChecked(context.Background()) // Close would wait for it, too
 }
 
-func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupfile.Reader) (backupfile.Summary, error) {
+func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupstore.Backup) (backupfile.Summary, error) {
 	files, err := content.Open(content.Config{Dir: f.path("content"), Logger: f.log})
 	if err != nil {
 		return backupfile.Summary{}, err
 	}
 	return backup.Files(func(_ string, size int64, r io.Reader) error {
-		_, err := files.Put(ctx, r, size) // the checksum of the backup shows whether these are the right bytes
+		_, err := files.Put(ctx, r, size) // the backup checks whether these are the right bytes
 		return err
 	})
 }

@@ -36,7 +36,10 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.run("a", "systemctl stop consort")
 	o.wantResult(first)
 	o.step("a", "start")
-	o.step("you", "backup")
+	for _, step := range []string{"backup token", "backup key", "backup", "check backup"} {
+		o.step("you", step)
+	}
+	o.run("you", "age -d -i backup.key backups/*.backup | tar -t | grep backup.json")
 
 	o.run("d", installPackage)
 	o.step("d", "prepare")
@@ -54,7 +57,7 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.runJob()
 
 	o.step("a", "erase")
-	o.run("c", "cp -p ../you/consort-*.backup /var/tmp/consort.backup && test $(stat -c %a /var/tmp/*.backup) = 600")
+	o.run("c", "cp -a ../you/backups ../you/backup.key /var/tmp && test $(stat -c %a /var/tmp/backups/*.backup) = 600")
 	o.step("c", "restore")
 	o.setCommonName("c")
 	o.step("c", "start")
@@ -163,7 +166,7 @@ install ../systemctl /usr/local/bin`
 const newKey = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 
 func newOperator(t *testing.T) *operator {
-	testenv.Need(t, "haproxy", "openssl", "curl", "setpriv", "runuser", "useradd", "systemd-analyze")
+	testenv.Need(t, "haproxy", "openssl", "curl", "setpriv", "runuser", "useradd", "systemd-analyze", "age", "age-keygen")
 	names := []string{"a", "b", "c", "d", "proxy", "you"}
 	hosts, dir := testenv.NewHosts(t, len(names)), t.TempDir()
 	testenv.Build{}.Programs(t).CopyTo(t, dir)

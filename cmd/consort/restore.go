@@ -3,43 +3,47 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli"
 	"consort/coordinator"
+	"consort/shared/backupstore"
 )
 
 const nextSteps = "Start the coordinator without --join, then invite further nodes. " +
 	"Never start the earlier nodes again: delete their data folders."
 
 func newRestoreCommand() *cobra.Command {
-	return withDataFolder(&cobra.Command{
-		Use:   "restore FILE --data DIR",
+	cmd := withDataFolder(&cobra.Command{
+		Use:   "restore BACKUP --data DIR",
 		Short: "Make a data folder from a backup",
-		Long: `Make the data folder of a cluster of one from a file of "consort cluster backup". DIR must be empty. Stop all
-earlier nodes first. Users and sites keep their tokens and keys. Changes after the backup are lost.
+		Long: `Make the data folder of a cluster of one from a file of "consort cluster backup", or from the newest backup in a
+folder. DIR must be empty. Stop all earlier nodes first. Users and sites keep their tokens and keys. Changes after the
+backup are lost.
 
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster restore consort.backup --data /var/lib/consort",
 		Args:    cobra.ExactArgs(1),
 	}, restore)
+	cli.AddIdentityFlag(cmd)
+	return cmd
 }
 
 func restore(cmd *cobra.Command, dir string, log *slog.Logger) error {
-	file, err := os.Open(cmd.Flags().Arg(0))
+	backup, err := cli.OpenBackup(cmd, cmd.Flags().Arg(0))
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	s, err := coordinator.Restore(cmd.Context(), bufio.NewReader(file), dir, log)
+	defer backup.Close()
+	backup.Unreadable = func(err *backupstore.FileError) { log.Warn("a stored file is not restored", "error", err) }
+	s, err := coordinator.Restore(cmd.Context(), backup, dir, log)
 	if err != nil {
-		return fmt.Errorf("restore %s: %w", file.Name(), err)
+		return fmt.Errorf("restore %s: %w", backup.Path, err)
 	}
 	cmd.PrintErrf("Cluster %s is restored as it was at %s UTC, with %d of %d files.\n%s\n",
 		s.Cluster, s.Time.Format(time.DateTime), s.Files, s.Files+s.Missing, nextSteps)

@@ -43,13 +43,15 @@ const (
 	PutJobFirst                    // Cluster: put a job before the jobs of all owners
 	ReadCluster                    // Cluster: the status of the coordinators
 	ReadAttention                  // Site: what needs attention there; Cluster: at any site at all
-	ManageCluster                  // Cluster: add and remove coordinators, get their keys and all data
+	ManageCluster                  // Cluster: add and remove coordinators
+	Backup                         // Cluster: get the keys and all data
 	Import                         // Cluster: add the jobs and accounts of another system
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
 // be used for every action.
 var scopes = map[string][]Action{
+	state.ScopeBackup: {Backup},
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
 		ReadCluster, ReadAttention, ReadDrafts, ReadOwnAccount,
@@ -224,7 +226,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ManageTokens, SetWebhook:
 		return user != nil && user.Name == o.name
 	}
-	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Import: only operators
+	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Backup, Import: only operators
 }
 
 func isAuthorRole(role string) bool {

@@ -2180,9 +2180,11 @@ func (*MarkState) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{9}
 }
 
-// RecordBackup writes into the audit log that the principal gets a backup.
+// RecordBackup writes into the audit log that the principal gets a backup, or stores that one is complete.
 type RecordBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	CompletedUs   int64                  `protobuf:"varint,300,opt,name=completed_us,json=completedUs,proto3" json:"completed_us,omitempty"`    // the time of the state in a backup that is complete; from level 9
+	MissingFiles  int64                  `protobuf:"varint,301,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // of that backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2215,6 +2217,20 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RecordBackup) GetCompletedUs() int64 {
+	if x != nil {
+		return x.CompletedUs
+	}
+	return 0
+}
+
+func (x *RecordBackup) GetMissingFiles() int64 {
+	if x != nil {
+		return x.MissingFiles
+	}
+	return 0
 }
 
 // Comparison is the result of comparing these hashes. As a command, it replaces the result before.
@@ -6585,7 +6601,7 @@ type AddToken struct {
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // what it is for
 	Sha256        []byte                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`                                // all, jobs, read
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`                                // all, jobs, read; from level 9: backup
 	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`      // 0: never
 	Configured    bool                   `protobuf:"varint,7,opt,name=configured,proto3" json:"configured,omitempty"`                     // from the configuration: a missing user is created
 	Operator      bool                   `protobuf:"varint,8,opt,name=operator,proto3" json:"operator,omitempty"`                         // configured: the user gets the role operator
@@ -9297,8 +9313,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\v\n" +
-	"\tMarkState\"\x0e\n" +
-	"\fRecordBackup\"Y\n" +
+	"\tMarkState\"X\n" +
+	"\fRecordBackup\x12\"\n" +
+	"\fcompleted_us\x18\xac\x02 \x01(\x03R\vcompletedUs\x12$\n" +
+	"\rmissing_files\x18\xad\x02 \x01(\x03R\fmissingFiles\"Y\n" +
 	"\n" +
 	"Comparison\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1c\n" +

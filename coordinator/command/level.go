@@ -37,6 +37,8 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesBackups():
+		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":
 		return LevelImports
 	case c.usesPortals():

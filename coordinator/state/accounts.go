@@ -36,9 +36,10 @@ const (
 
 // Scopes of tokens: what a token can be used for, as far as its user has the right.
 const (
-	ScopeAll  = "all"
-	ScopeJobs = "jobs" // reading, and creating and changing jobs
-	ScopeRead = "read"
+	ScopeAll    = "all"
+	ScopeJobs   = "jobs" // reading, and creating and changing jobs
+	ScopeRead   = "read"
+	ScopeBackup = command.ScopeBackup
 )
 
 // UserNameRule says which names users can have.

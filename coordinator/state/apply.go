@@ -159,8 +159,7 @@ func (t *tx) run(c *command.Command) *command.Result {
 	case *command.Command_RecordComparison:
 		return t.recordComparison(body.RecordComparison)
 	case *command.Command_RecordBackup:
-		t.audit(&AuditEntry{Action: "backup", Kind: "cluster"})
-		return &command.Result{}
+		return t.recordBackup(body.RecordBackup)
 	case *command.Command_MarkState:
 		return &command.Result{Index: t.index}
 	case *command.Command_PublishDefinition:

@@ -229,7 +229,7 @@ func (t *tx) removeMembers(group string) bool {
 func (t *tx) addToken(c *command.AddToken) *command.Result {
 	if !validTokenID(c.Id) || !validHolder(c.User) || len(c.Sha256) != sha256.Size || len(c.Name) > maxText ||
 		c.CreatedWith != "" && !validTokenID(c.CreatedWith) ||
-		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead}, c.Scope) || c.ExpiresUs < 0 {
+		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead, ScopeBackup}, c.Scope) || c.ExpiresUs < 0 {
 		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or end is malformed")
 	}
 	if t.has(keyTokenHash(c.Sha256)) {
@@ -265,6 +265,8 @@ func (t *tx) prepareUser(c *command.AddToken, _ *Token) *command.Result {
 		return refuseApplicationUser(u)
 	case len(c.Codes) > 0:
 		return refuse(command.Result_INVALID, "only the token of an application has a list of codes")
+	case c.Scope == ScopeBackup && !isOperator(u):
+		return refuse(command.Result_REFUSED, "only an operator can have a token for backups, and %s is none", u.Name)
 	}
 	newOperator := c.Configured && c.Operator && !slices.Contains(u.Roles, RoleOperator)
 	if newOperator {

@@ -37,6 +37,7 @@ const (
 	tagMeta    = 'm' // m                                               Meta: applied index and term, last time, cluster
 	tagRaft    = 'M' // M                                               RaftConfiguration; not in Hash: nodes may differ
 	tagNodes   = '4' // 4                                               Nodes
+	tagBackup  = '@' // @                                               LastBackup; from level 9
 	tagScratch = '~' // ~                                               exists only while Erase runs
 
 	// Jobs.

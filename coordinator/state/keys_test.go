@@ -70,6 +70,7 @@ func TestKeys(t *testing.T) {
 		{"use of a draft", keyDraftUse("f", "1"), "28660001" + "000000020000000000000000"},
 		{"jobs of a draft", prefixDraftJobs("f", "1"), "26660001" + "000000020000000000000000"},
 		{"owned input", keyOwnedInput("al", 1, sum), "23616c0001" + "fffffffffffffffe" + sum},
+		{"last backup", keyBackup(), "40"},
 		{"migration", keyMigration(), "25"},
 		{"closed definition", keyClosed("fold"), "31666f6c640001"},
 		{"site", keySite("obs"), "746f62730001"},

@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -2145,6 +2145,59 @@ func (x *Migration) GetLateSites() []string {
 	return nil
 }
 
+// LastBackup is the newest backup that was completed; from level 9.
+type LastBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeUs        int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`                   // of its state
+	MissingFiles  int64                  `protobuf:"varint,2,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // that no node could read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastBackup) Reset() {
+	*x = LastBackup{}
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastBackup) ProtoMessage() {}
+
+func (x *LastBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
+func (*LastBackup) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *LastBackup) GetTimeUs() int64 {
+	if x != nil {
+		return x.TimeUs
+	}
+	return 0
+}
+
+func (x *LastBackup) GetMissingFiles() int64 {
+	if x != nil {
+		return x.MissingFiles
+	}
+	return 0
+}
+
 type Site struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2166,7 +2219,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2231,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2244,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Site) GetName() string {
@@ -2298,7 +2351,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2363,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2376,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -2365,7 +2418,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2430,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2443,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2425,7 +2478,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2437,7 +2490,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2450,7 +2503,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2479,7 +2532,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2544,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2557,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2541,7 +2594,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2606,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2619,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -2620,7 +2673,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2685,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2698,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -2714,7 +2767,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2779,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2792,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2823,7 +2876,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2888,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2901,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *User) GetName() string {
@@ -2981,7 +3034,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3046,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3059,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3039,7 +3092,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3104,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3117,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Group) GetName() string {
@@ -3130,7 +3183,7 @@ type Token struct {
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // what it is for
 	Sha256        []byte                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"` // all, jobs, read
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"` // all, jobs, read, backup
 	CreatedUs     int64                  `protobuf:"varint,6,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`       // 0: never
 	RevokedUs     int64                  `protobuf:"varint,8,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"`       // 0: not revoked
@@ -3145,7 +3198,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3210,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3223,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Token) GetId() string {
@@ -3276,7 +3329,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3288,7 +3341,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3301,7 +3354,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Session) GetMethod() string {
@@ -3339,7 +3392,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3351,7 +3404,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3364,7 +3417,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -3417,7 +3470,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3482,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3495,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -3505,7 +3558,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3570,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3583,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -3609,7 +3662,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3674,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3687,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -3672,7 +3725,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +3737,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +3750,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Link) GetId() string {
@@ -3747,7 +3800,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +3812,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +3825,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3834,7 +3887,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3846,7 +3899,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3859,7 +3912,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Sweep) GetId() string {
@@ -4080,7 +4133,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4145,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4158,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -4163,7 +4216,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4228,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4241,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -4237,7 +4290,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4302,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4315,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -4550,7 +4603,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04JOBS\x10\x00\x12\t\n" +
 	"\x05STOPS\x10\x01\x12\r\n" +
 	"\tCONVERTED\x10\x02\x12\f\n" +
-	"\bFINISHED\x10\x03\"\xaa\x03\n" +
+	"\bFINISHED\x10\x03\"J\n" +
+	"\n" +
+	"LastBackup\x12\x17\n" +
+	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xaa\x03\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -4798,7 +4855,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -4823,90 +4880,91 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*DraftUse)(nil),                        // 20: consort.state.v1.DraftUse
 	(*OwnedInput)(nil),                      // 21: consort.state.v1.OwnedInput
 	(*Migration)(nil),                       // 22: consort.state.v1.Migration
-	(*Site)(nil),                            // 23: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 24: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 25: consort.state.v1.Content
-	(*Folder)(nil),                          // 26: consort.state.v1.Folder
-	(*Request)(nil),                         // 27: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 28: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 29: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 30: consort.state.v1.Retraction
-	(*User)(nil),                            // 31: consort.state.v1.User
-	(*Invitation)(nil),                      // 32: consort.state.v1.Invitation
-	(*Group)(nil),                           // 33: consort.state.v1.Group
-	(*Token)(nil),                           // 34: consort.state.v1.Token
-	(*Session)(nil),                         // 35: consort.state.v1.Session
-	(*Access)(nil),                          // 36: consort.state.v1.Access
-	(*Usage)(nil),                           // 37: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 38: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 39: consort.state.v1.Sharing
-	(*Link)(nil),                            // 40: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 41: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 42: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 43: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 44: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 45: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 46: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 47: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 48: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 49: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 50: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 51: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 52: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 53: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 54: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 55: consort.command.v1.Facts
-	(*command.File)(nil),                    // 56: consort.command.v1.File
-	(*command.Output)(nil),                  // 57: consort.command.v1.Output
-	(*command.Value)(nil),                   // 58: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 59: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 60: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 61: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 62: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 63: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 64: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 65: consort.command.v1.ShareJob
+	(*LastBackup)(nil),                      // 23: consort.state.v1.LastBackup
+	(*Site)(nil),                            // 24: consort.state.v1.Site
+	(*ClosedDefinition)(nil),                // 25: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 26: consort.state.v1.Content
+	(*Folder)(nil),                          // 27: consort.state.v1.Folder
+	(*Request)(nil),                         // 28: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 29: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 30: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 31: consort.state.v1.Retraction
+	(*User)(nil),                            // 32: consort.state.v1.User
+	(*Invitation)(nil),                      // 33: consort.state.v1.Invitation
+	(*Group)(nil),                           // 34: consort.state.v1.Group
+	(*Token)(nil),                           // 35: consort.state.v1.Token
+	(*Session)(nil),                         // 36: consort.state.v1.Session
+	(*Access)(nil),                          // 37: consort.state.v1.Access
+	(*Usage)(nil),                           // 38: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 39: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 40: consort.state.v1.Sharing
+	(*Link)(nil),                            // 41: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 42: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 43: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 44: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 45: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 46: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 47: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 48: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 49: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 50: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 51: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 52: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 53: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 54: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 55: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 56: consort.command.v1.Facts
+	(*command.File)(nil),                    // 57: consort.command.v1.File
+	(*command.Output)(nil),                  // 58: consort.command.v1.Output
+	(*command.Value)(nil),                   // 59: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 60: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 61: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 62: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 63: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 64: consort.command.v1.FormerUser
+	(command.SetAccess_Kind)(0),             // 65: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 66: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	46, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	47, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	47, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	48, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	48, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	49, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	39, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	40, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	49, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	50, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	49, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	51, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	52, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	50, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	51, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	50, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	52, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	53, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	53, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	49, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	54, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	49, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	55, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	56, // 18: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	57, // 19: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	58, // 20: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	59, // 21: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	50, // 22: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	60, // 23: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	54, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	50, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	55, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	50, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	56, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	57, // 18: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	58, // 19: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	59, // 20: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	60, // 21: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	51, // 22: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	61, // 23: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 24: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	61, // 25: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	62, // 26: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	62, // 25: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	63, // 26: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	1,  // 27: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	30, // 28: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	32, // 29: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	63, // 30: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	35, // 31: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	64, // 32: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	40, // 33: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	56, // 34: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	43, // 35: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	44, // 36: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	39, // 37: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	65, // 38: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	31, // 28: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	33, // 29: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	64, // 30: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	36, // 31: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	65, // 32: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	41, // 33: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	57, // 34: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	44, // 35: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	45, // 36: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	40, // 37: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	66, // 38: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
 	39, // [39:39] is the sub-list for method output_type
 	39, // [39:39] is the sub-list for method input_type
 	39, // [39:39] is the sub-list for extension type_name
@@ -4919,14 +4977,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[40].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -99,7 +99,7 @@ type Token struct {
 	ID      string    `json:"id"`
 	User    string    `json:"user"`
 	Name    string    `json:"name,omitempty"`
-	Scope   string    `json:"scope"` // all, jobs, read
+	Scope   string    `json:"scope"` // all, jobs, read, backup
 	State   string    `json:"state"` // valid, expired, revoked
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`

@@ -20,7 +20,7 @@ func (a *App) clusterCommand() *cobra.Command {
 		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. Most commands need the
 token of an operator, and can use any node as the server. The procedures begin in docs/operators/cluster.md.`,
 		a.clusterStatusCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(),
-		a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand())
+		a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(), a.clusterCheckBackupCommand())
 	cmd.GroupID = GroupServe
 	return cmd
 }

@@ -188,9 +188,11 @@ func (c *contract) useCluster() {
 		c.call(200, "GET /"+path, "")
 	}
 	c.call(201, "POST /cluster/invitations", `{"lifeSeconds":60}`)
-	for _, path := range []string{"upgrade", "verify", "backup"} {
+	for _, path := range []string{"upgrade", "verify", "backup", "backup/state"} {
 		c.call(200, "POST /cluster/"+path, "")
 	}
+	c.call(200, "POST /cluster/backup/files", `{"sha256":[]}`)
+	c.call(204, "PUT /cluster/backup/last", `{"time":"2026-01-31T12:00:00Z"}`)
 
 	// Two nodes on a busy machine can be without a leader for a while, and then lose the answer to a change.
 	for try, removed := 0, 0; try < 3 && removed != 204; try++ {

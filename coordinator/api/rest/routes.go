@@ -25,6 +25,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Sites", Routes: h.siteRoutes()},
 		{Title: "Cluster", Routes: h.clusterRoutes()},
+		{Title: "Backups", Routes: h.backupRoutes()},
 		{Title: "Imports", Routes: h.importRoutes()},
 	}
 }
