@@ -116,6 +116,14 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/aliases/:name"}:                 {""},
 	{"POST", "/api/v1/uploads/check"}:                   {`{"definition":"MARK-code","files":[{"size":1}]}`},
 
+	{"POST", "/api/v1/removals"}:    {`{"kind":"user","name":"NAME"}`, `{"kind":"definition","name":"MARK-code"}`},
+	{"POST", "/admin/users"}:        {"name=carol"},
+	{"POST", "/admin/users/:name"}:  {"do=save&roles=operator", "do=invite", "do=revoke&token=TOKEN", "do=remove&sure=yes"},
+	{"POST", "/admin/groups"}:       {"name=radio"},
+	{"POST", "/admin/groups/:name"}: {"do=save&title=stolen&share=1", "do=remove&sure=yes"},
+	{"POST", "/admin/sites/:site"}:  {"do=access&users=bob", "do=close", "do=revoke&sure=yes", "do=remove&sure=yes"},
+	{"POST", "/admin/codes/:code"}:  {"do=access&users=bob", "do=close", "do=remove&sure=yes"},
+
 	{"POST", "/api/v1/cluster/backup/state"}: {""},
 	{"POST", "/api/v1/cluster/backup/files"}: {`{"sha256":[]}`},
 	{"PUT", "/api/v1/cluster/backup/last"}:   {`{"time":"2026-01-31T12:00:00Z"}`},

@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/helppage"
 	"consort/coordinator/api/web/jobpage"
+	"consort/coordinator/api/web/managepage"
 	"consort/coordinator/api/web/sweeppage"
 	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
@@ -139,12 +140,18 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}
+	manage, err := managepage.New(managepage.Config{
+		Accounts: s.accounts, Sites: s.sites, Definitions: s.definitions, Guard: guard,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("pages for operators: %w", err)
+	}
 	help, err := helppage.New()
 	if err != nil {
 		return nil, fmt.Errorf("help pages: %w", err)
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
-	return []api.RouteGroup{lists, form, job, sweep, authors, help}, nil
+	return []api.RouteGroup{lists, form, job, sweep, authors, manage, help}, nil
 }
 
 // openID returns the providers at which users can log in.

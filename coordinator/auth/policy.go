@@ -44,6 +44,7 @@ const (
 	ReadCluster                    // Cluster: the status of the coordinators
 	ReadAttention                  // Site: what needs attention there; Cluster: at any site at all
 	ManageCluster                  // Cluster: add and remove coordinators
+	Remove                         // Cluster: remove a user, a site or a definition for ever
 	Backup                         // Cluster: get the keys and all data
 	Import                         // Cluster: add the jobs and accounts of another system
 )
@@ -226,7 +227,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ManageTokens, SetWebhook:
 		return user != nil && user.Name == o.name
 	}
-	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Backup, Import: only operators
+	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Remove, Backup, Import: only operators
 }
 
 func isAuthorRole(role string) bool {
@@ -268,7 +269,8 @@ func (g *Guard) isSharedWith(job Object, p Principal, user *account) bool {
 // HasAccount reports whether there is a user or group with this name.
 func (g *Guard) HasAccount(r state.Reader) bool {
 	if !r.IsGroup {
-		return g.accounts.User(r.Name) != nil
+		u := g.accounts.User(r.Name)
+		return u != nil && u.RemovedUs == 0
 	}
 	return r.Name == state.GroupUsers || // which has a record only if it has a limit
 		slices.ContainsFunc(g.accounts.Groups(), func(group *state.Group) bool { return group.Name == r.Name })

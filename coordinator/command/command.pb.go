@@ -113,6 +113,58 @@ func (Result_Code) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{1, 0}
 }
 
+type Remove_Kind int32
+
+const (
+	Remove_UNKNOWN    Remove_Kind = 0
+	Remove_USER       Remove_Kind = 1
+	Remove_SITE       Remove_Kind = 2
+	Remove_DEFINITION Remove_Kind = 3
+)
+
+// Enum value maps for Remove_Kind.
+var (
+	Remove_Kind_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "USER",
+		2: "SITE",
+		3: "DEFINITION",
+	}
+	Remove_Kind_value = map[string]int32{
+		"UNKNOWN":    0,
+		"USER":       1,
+		"SITE":       2,
+		"DEFINITION": 3,
+	}
+)
+
+func (x Remove_Kind) Enum() *Remove_Kind {
+	p := new(Remove_Kind)
+	*p = x
+	return p
+}
+
+func (x Remove_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Remove_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+}
+
+func (Remove_Kind) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[1]
+}
+
+func (x Remove_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Remove_Kind.Descriptor instead.
+func (Remove_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11, 0}
+}
+
 type SetDefinitionStatus_Status int32
 
 const (
@@ -146,11 +198,11 @@ func (x SetDefinitionStatus_Status) String() string {
 }
 
 func (SetDefinitionStatus_Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
 }
 
 func (SetDefinitionStatus_Status) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[1]
+	return &file_coordinator_command_command_proto_enumTypes[2]
 }
 
 func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
@@ -159,7 +211,7 @@ func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetDefinitionStatus_Status.Descriptor instead.
 func (SetDefinitionStatus_Status) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Input_Source int32
@@ -204,11 +256,11 @@ func (x Input_Source) String() string {
 }
 
 func (Input_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[3].Descriptor()
 }
 
 func (Input_Source) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[2]
+	return &file_coordinator_command_command_proto_enumTypes[3]
 }
 
 func (x Input_Source) Number() protoreflect.EnumNumber {
@@ -217,7 +269,7 @@ func (x Input_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Input_Source.Descriptor instead.
 func (Input_Source) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type SetAccess_Kind int32
@@ -250,11 +302,11 @@ func (x SetAccess_Kind) String() string {
 }
 
 func (SetAccess_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[3].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
 }
 
 func (SetAccess_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[3]
+	return &file_coordinator_command_command_proto_enumTypes[4]
 }
 
 func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
@@ -263,7 +315,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69, 0}
 }
 
 type Value_Type int32
@@ -302,11 +354,11 @@ func (x Value_Type) String() string {
 }
 
 func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
 }
 
 func (Value_Type) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[4]
+	return &file_coordinator_command_command_proto_enumTypes[5]
 }
 
 func (x Value_Type) Number() protoreflect.EnumNumber {
@@ -315,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -357,11 +409,11 @@ func (x ImportOutcome_Kind) String() string {
 }
 
 func (ImportOutcome_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
 }
 
 func (ImportOutcome_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[5]
+	return &file_coordinator_command_command_proto_enumTypes[6]
 }
 
 func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
@@ -370,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -460,6 +512,7 @@ type Command struct {
 	//	*Command_ImportJobs
 	//	*Command_StageImport
 	//	*Command_ImportUser
+	//	*Command_Remove
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1167,6 +1220,15 @@ func (x *Command) GetImportUser() *ImportUser {
 	return nil
 }
 
+func (x *Command) GetRemove() *Remove {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Remove); ok {
+			return x.Remove
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1451,6 +1513,10 @@ type Command_ImportUser struct {
 	ImportUser *ImportUser `protobuf:"bytes,212,opt,name=import_user,json=importUser,proto3,oneof"`
 }
 
+type Command_Remove struct {
+	Remove *Remove `protobuf:"bytes,300,opt,name=remove,proto3,oneof"` // from level 9
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1590,6 +1656,8 @@ func (*Command_ImportJobs) isCommand_Body() {}
 func (*Command_StageImport) isCommand_Body() {}
 
 func (*Command_ImportUser) isCommand_Body() {}
+
+func (*Command_Remove) isCommand_Body() {}
 
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
@@ -2233,6 +2301,60 @@ func (x *RecordBackup) GetMissingFiles() int64 {
 	return 0
 }
 
+// Remove ends a user, a site or a definition for ever. Its record stays, so its jobs stay explained, and its name is
+// never free again.
+type Remove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          Remove_Kind            `protobuf:"varint,1,opt,name=kind,proto3,enum=consort.command.v1.Remove_Kind" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remove) Reset() {
+	*x = Remove{}
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remove) ProtoMessage() {}
+
+func (x *Remove) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remove.ProtoReflect.Descriptor instead.
+func (*Remove) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Remove) GetKind() Remove_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Remove_UNKNOWN
+}
+
+func (x *Remove) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // Comparison is the result of comparing these hashes. As a command, it replaces the result before.
 type Comparison struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2245,7 +2367,7 @@ type Comparison struct {
 
 func (x *Comparison) Reset() {
 	*x = Comparison{}
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2379,7 @@ func (x *Comparison) String() string {
 func (*Comparison) ProtoMessage() {}
 
 func (x *Comparison) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2392,7 @@ func (x *Comparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Comparison.ProtoReflect.Descriptor instead.
 func (*Comparison) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Comparison) GetIndex() uint64 {
@@ -2306,7 +2428,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2440,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2453,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -2380,7 +2502,7 @@ type PublishDefinition struct {
 
 func (x *PublishDefinition) Reset() {
 	*x = PublishDefinition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2514,7 @@ func (x *PublishDefinition) String() string {
 func (*PublishDefinition) ProtoMessage() {}
 
 func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2527,7 @@ func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishDefinition.ProtoReflect.Descriptor instead.
 func (*PublishDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PublishDefinition) GetName() string {
@@ -2513,7 +2635,7 @@ type SetDefinitionStatus struct {
 
 func (x *SetDefinitionStatus) Reset() {
 	*x = SetDefinitionStatus{}
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2647,7 @@ func (x *SetDefinitionStatus) String() string {
 func (*SetDefinitionStatus) ProtoMessage() {}
 
 func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2660,7 @@ func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDefinitionStatus.ProtoReflect.Descriptor instead.
 func (*SetDefinitionStatus) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetDefinitionStatus) GetName() string {
@@ -2589,7 +2711,7 @@ type DeleteDraft struct {
 
 func (x *DeleteDraft) Reset() {
 	*x = DeleteDraft{}
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2723,7 @@ func (x *DeleteDraft) String() string {
 func (*DeleteDraft) ProtoMessage() {}
 
 func (x *DeleteDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2736,7 @@ func (x *DeleteDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDraft.ProtoReflect.Descriptor instead.
 func (*DeleteDraft) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteDraft) GetName() string {
@@ -2655,7 +2777,7 @@ type FreeAlias struct {
 
 func (x *FreeAlias) Reset() {
 	*x = FreeAlias{}
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2667,7 +2789,7 @@ func (x *FreeAlias) String() string {
 func (*FreeAlias) ProtoMessage() {}
 
 func (x *FreeAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2680,7 +2802,7 @@ func (x *FreeAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeAlias.ProtoReflect.Descriptor instead.
 func (*FreeAlias) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FreeAlias) GetAlias() string {
@@ -2702,7 +2824,7 @@ type GrantSites struct {
 
 func (x *GrantSites) Reset() {
 	*x = GrantSites{}
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2836,7 @@ func (x *GrantSites) String() string {
 func (*GrantSites) ProtoMessage() {}
 
 func (x *GrantSites) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2849,7 @@ func (x *GrantSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantSites.ProtoReflect.Descriptor instead.
 func (*GrantSites) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GrantSites) GetName() string {
@@ -2762,7 +2884,7 @@ type Migrate struct {
 
 func (x *Migrate) Reset() {
 	*x = Migrate{}
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2774,7 +2896,7 @@ func (x *Migrate) String() string {
 func (*Migrate) ProtoMessage() {}
 
 func (x *Migrate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2787,7 +2909,7 @@ func (x *Migrate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migrate.ProtoReflect.Descriptor instead.
 func (*Migrate) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Migrate) GetFinish() bool {
@@ -2818,7 +2940,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2952,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2965,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Parameter) GetName() string {
@@ -2907,7 +3029,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3041,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3054,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Input) GetName() string {
@@ -3068,7 +3190,7 @@ type Gathering struct {
 
 func (x *Gathering) Reset() {
 	*x = Gathering{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3080,7 +3202,7 @@ func (x *Gathering) String() string {
 func (*Gathering) ProtoMessage() {}
 
 func (x *Gathering) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3093,7 +3215,7 @@ func (x *Gathering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gathering.ProtoReflect.Descriptor instead.
 func (*Gathering) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Gathering) GetSweep() string {
@@ -3149,7 +3271,7 @@ type ResolveJob struct {
 
 func (x *ResolveJob) Reset() {
 	*x = ResolveJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3161,7 +3283,7 @@ func (x *ResolveJob) String() string {
 func (*ResolveJob) ProtoMessage() {}
 
 func (x *ResolveJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3174,7 +3296,7 @@ func (x *ResolveJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveJob.ProtoReflect.Descriptor instead.
 func (*ResolveJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResolveJob) GetId() string {
@@ -3246,7 +3368,7 @@ type GatherRows struct {
 
 func (x *GatherRows) Reset() {
 	*x = GatherRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3380,7 @@ func (x *GatherRows) String() string {
 func (*GatherRows) ProtoMessage() {}
 
 func (x *GatherRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3393,7 @@ func (x *GatherRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatherRows.ProtoReflect.Descriptor instead.
 func (*GatherRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GatherRows) GetId() string {
@@ -3315,7 +3437,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3449,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3462,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Folder) GetListSize() int64 {
@@ -3385,7 +3507,7 @@ type HoldFolder struct {
 
 func (x *HoldFolder) Reset() {
 	*x = HoldFolder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3519,7 @@ func (x *HoldFolder) String() string {
 func (*HoldFolder) ProtoMessage() {}
 
 func (x *HoldFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3532,7 @@ func (x *HoldFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldFolder.ProtoReflect.Descriptor instead.
 func (*HoldFolder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HoldFolder) GetSha256() string {
@@ -3465,7 +3587,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3477,7 +3599,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3490,7 +3612,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -3561,7 +3683,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3695,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3708,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -3621,7 +3743,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3633,7 +3755,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3646,7 +3768,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -3703,7 +3825,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3837,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3850,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CreateJob) GetId() string {
@@ -3949,7 +4071,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4083,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4096,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -4072,7 +4194,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4206,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4219,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RunJob) GetId() string {
@@ -4120,7 +4242,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4254,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4267,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AbortJob) GetId() string {
@@ -4179,7 +4301,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4191,7 +4313,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4204,7 +4326,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -4226,7 +4348,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4238,7 +4360,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4251,7 +4373,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -4280,7 +4402,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4414,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4427,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Purge) GetIds() []string {
@@ -4337,7 +4459,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4349,7 +4471,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4362,7 +4484,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -4404,7 +4526,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4538,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4551,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Lease) GetJob() string {
@@ -4461,7 +4583,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4473,7 +4595,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4486,7 +4608,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -4536,7 +4658,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4548,7 +4670,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4561,7 +4683,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -4598,7 +4720,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4610,7 +4732,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4623,7 +4745,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LogFile) GetName() string {
@@ -4671,7 +4793,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4683,7 +4805,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4696,7 +4818,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -4767,7 +4889,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4779,7 +4901,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4792,7 +4914,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -4827,7 +4949,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4961,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4974,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Software) GetName() string {
@@ -4881,7 +5003,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4893,7 +5015,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4906,7 +5028,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Config) GetName() string {
@@ -4958,7 +5080,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4970,7 +5092,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4983,7 +5105,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5133,7 +5255,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5145,7 +5267,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5158,7 +5280,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -5212,7 +5334,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5346,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5359,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *File) GetOutput() string {
@@ -5303,7 +5425,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5315,7 +5437,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5328,7 +5450,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -5385,7 +5507,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5519,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5532,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Output) GetId() string {
@@ -5499,7 +5621,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5511,7 +5633,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5524,7 +5646,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Commit) GetJob() string {
@@ -5591,7 +5713,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5603,7 +5725,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5616,7 +5738,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -5703,7 +5825,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5715,7 +5837,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5728,7 +5850,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -5781,7 +5903,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5793,7 +5915,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5806,7 +5928,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -5865,7 +5987,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5877,7 +5999,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5890,7 +6012,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddSite) GetName() string {
@@ -5933,7 +6055,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5945,7 +6067,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5958,7 +6080,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -5992,7 +6114,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6004,7 +6126,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6017,7 +6139,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -6038,7 +6160,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6050,7 +6172,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6063,7 +6185,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6091,7 +6213,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6225,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6238,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -6149,7 +6271,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6161,7 +6283,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6174,7 +6296,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Retract) GetEntity() string {
@@ -6215,7 +6337,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6227,7 +6349,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6240,7 +6362,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -6260,7 +6382,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6272,7 +6394,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6285,7 +6407,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Names) GetNames() []string {
@@ -6314,7 +6436,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6326,7 +6448,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6339,7 +6461,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SaveUser) GetName() string {
@@ -6424,7 +6546,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6436,7 +6558,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6449,7 +6571,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -6523,7 +6645,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6535,7 +6657,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6548,7 +6670,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -6614,7 +6736,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6748,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6761,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AddToken) GetId() string {
@@ -6731,7 +6853,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6743,7 +6865,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6756,7 +6878,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -6784,7 +6906,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6796,7 +6918,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6809,7 +6931,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -6839,7 +6961,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +6973,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +6986,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -6908,7 +7030,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6920,7 +7042,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6933,7 +7055,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -6975,7 +7097,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7109,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7122,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7029,7 +7151,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7041,7 +7163,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7054,7 +7176,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7091,7 +7213,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7103,7 +7225,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7116,7 +7238,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -7166,7 +7288,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7178,7 +7300,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7191,7 +7313,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StartSession) GetId() string {
@@ -7268,7 +7390,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7402,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7415,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -7321,7 +7443,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7333,7 +7455,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7346,7 +7468,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -7368,7 +7490,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7380,7 +7502,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7393,7 +7515,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -7428,7 +7550,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7562,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7575,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Notice) GetJob() string {
@@ -7483,7 +7605,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7495,7 +7617,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +7630,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -7546,7 +7668,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7558,7 +7680,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7571,7 +7693,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7622,7 +7744,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7634,7 +7756,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7647,7 +7769,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7689,7 +7811,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7701,7 +7823,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7714,7 +7836,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7746,7 +7868,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7758,7 +7880,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7771,7 +7893,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -7820,7 +7942,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7832,7 +7954,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7845,7 +7967,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PutFirst) GetId() string {
@@ -7875,7 +7997,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +8009,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7900,7 +8022,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Value) GetName() string {
@@ -7945,7 +8067,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7957,7 +8079,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7970,7 +8092,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8026,7 +8148,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8160,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8173,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -8175,7 +8297,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8187,7 +8309,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8200,7 +8322,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -8262,7 +8384,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8274,7 +8396,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8287,7 +8409,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8311,7 +8433,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8323,7 +8445,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8336,7 +8458,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8379,7 +8501,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8513,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8404,7 +8526,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StartRows) GetId() string {
@@ -8440,7 +8562,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8452,7 +8574,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8465,7 +8587,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8500,7 +8622,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8512,7 +8634,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8525,7 +8647,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -8569,7 +8691,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8581,7 +8703,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8594,7 +8716,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -8713,7 +8835,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8725,7 +8847,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8738,7 +8860,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -8767,7 +8889,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8779,7 +8901,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8792,7 +8914,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *StageImport) GetJob() string {
@@ -8828,7 +8950,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8840,7 +8962,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8853,7 +8975,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -8891,7 +9013,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8903,7 +9025,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8916,7 +9038,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ImportUser) GetName() string {
@@ -8960,7 +9082,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8972,7 +9094,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8985,7 +9107,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9027,7 +9149,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9039,7 +9161,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9052,7 +9174,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -9087,7 +9209,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9099,7 +9221,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9112,7 +9234,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -9140,7 +9262,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xd9&\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x90'\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -9245,7 +9367,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"importJobs\x12E\n" +
 	"\fstage_import\x18\xd3\x01 \x01(\v2\x1f.consort.command.v1.StageImportH\x00R\vstageImport\x12B\n" +
 	"\vimport_user\x18\xd4\x01 \x01(\v2\x1e.consort.command.v1.ImportUserH\x00R\n" +
-	"importUserB\x06\n" +
+	"importUser\x125\n" +
+	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06removeB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -9316,7 +9439,16 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tMarkState\"X\n" +
 	"\fRecordBackup\x12\"\n" +
 	"\fcompleted_us\x18\xac\x02 \x01(\x03R\vcompletedUs\x12$\n" +
-	"\rmissing_files\x18\xad\x02 \x01(\x03R\fmissingFiles\"Y\n" +
+	"\rmissing_files\x18\xad\x02 \x01(\x03R\fmissingFiles\"\x8a\x01\n" +
+	"\x06Remove\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Remove.KindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"7\n" +
+	"\x04Kind\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\b\n" +
+	"\x04USER\x10\x01\x12\b\n" +
+	"\x04SITE\x10\x02\x12\x0e\n" +
+	"\n" +
+	"DEFINITION\x10\x03\"Y\n" +
 	"\n" +
 	"Comparison\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1c\n" +
@@ -9985,257 +10117,261 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
-	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
-	(Input_Source)(0),               // 2: consort.command.v1.Input.Source
-	(SetAccess_Kind)(0),             // 3: consort.command.v1.SetAccess.Kind
-	(Value_Type)(0),                 // 4: consort.command.v1.Value.Type
-	(ImportOutcome_Kind)(0),         // 5: consort.command.v1.ImportOutcome.Kind
-	(*Command)(nil),                 // 6: consort.command.v1.Command
-	(*Result)(nil),                  // 7: consort.command.v1.Result
-	(*LeaderStarted)(nil),           // 8: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),           // 9: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),            // 10: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),              // 11: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),               // 12: consort.command.v1.AdmitNode
-	(*Node)(nil),                    // 13: consort.command.v1.Node
-	(*RemoveNode)(nil),              // 14: consort.command.v1.RemoveNode
-	(*MarkState)(nil),               // 15: consort.command.v1.MarkState
-	(*RecordBackup)(nil),            // 16: consort.command.v1.RecordBackup
-	(*Comparison)(nil),              // 17: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 18: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 19: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 20: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),             // 21: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),               // 22: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),              // 23: consort.command.v1.GrantSites
-	(*Migrate)(nil),                 // 24: consort.command.v1.Migrate
-	(*Parameter)(nil),               // 25: consort.command.v1.Parameter
-	(*Input)(nil),                   // 26: consort.command.v1.Input
-	(*Gathering)(nil),               // 27: consort.command.v1.Gathering
-	(*ResolveJob)(nil),              // 28: consort.command.v1.ResolveJob
-	(*GatherRows)(nil),              // 29: consort.command.v1.GatherRows
-	(*Folder)(nil),                  // 30: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 31: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 32: consort.command.v1.Resources
-	(*Retry)(nil),                   // 33: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 34: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 35: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 36: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 37: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 38: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 39: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 40: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 41: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 42: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 43: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 44: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 45: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 46: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 47: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 48: consort.command.v1.Fragment
-	(*Software)(nil),                // 49: consort.command.v1.Software
-	(*Config)(nil),                  // 50: consort.command.v1.Config
-	(*Facts)(nil),                   // 51: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 52: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 53: consort.command.v1.File
-	(*StageManifest)(nil),           // 54: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 55: consort.command.v1.Output
-	(*Commit)(nil),                  // 56: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 57: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 58: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 59: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 60: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 61: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 62: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 63: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 64: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 65: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 66: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 67: consort.command.v1.Names
-	(*SaveUser)(nil),                // 68: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 69: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 70: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 71: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 72: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 73: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 74: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 75: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 76: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 77: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 78: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 79: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 80: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 81: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 82: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 83: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 84: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 85: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 86: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 87: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 88: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 89: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 90: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 91: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 92: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 93: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 94: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 95: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 96: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 97: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 98: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 99: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 100: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 101: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 102: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 103: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 104: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 105: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 106: consort.command.v1.RowOfSweep.Source
+	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
+	(SetDefinitionStatus_Status)(0), // 2: consort.command.v1.SetDefinitionStatus.Status
+	(Input_Source)(0),               // 3: consort.command.v1.Input.Source
+	(SetAccess_Kind)(0),             // 4: consort.command.v1.SetAccess.Kind
+	(Value_Type)(0),                 // 5: consort.command.v1.Value.Type
+	(ImportOutcome_Kind)(0),         // 6: consort.command.v1.ImportOutcome.Kind
+	(*Command)(nil),                 // 7: consort.command.v1.Command
+	(*Result)(nil),                  // 8: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 9: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 10: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 11: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 12: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 13: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 14: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 15: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 16: consort.command.v1.MarkState
+	(*RecordBackup)(nil),            // 17: consort.command.v1.RecordBackup
+	(*Remove)(nil),                  // 18: consort.command.v1.Remove
+	(*Comparison)(nil),              // 19: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 20: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 21: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 22: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),             // 23: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),               // 24: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),              // 25: consort.command.v1.GrantSites
+	(*Migrate)(nil),                 // 26: consort.command.v1.Migrate
+	(*Parameter)(nil),               // 27: consort.command.v1.Parameter
+	(*Input)(nil),                   // 28: consort.command.v1.Input
+	(*Gathering)(nil),               // 29: consort.command.v1.Gathering
+	(*ResolveJob)(nil),              // 30: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),              // 31: consort.command.v1.GatherRows
+	(*Folder)(nil),                  // 32: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 33: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 34: consort.command.v1.Resources
+	(*Retry)(nil),                   // 35: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 36: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 37: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 38: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 39: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 40: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 41: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 42: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 43: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 44: consort.command.v1.GrantLeases
+	(*Lease)(nil),                   // 45: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 46: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 47: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 48: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 49: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 50: consort.command.v1.Fragment
+	(*Software)(nil),                // 51: consort.command.v1.Software
+	(*Config)(nil),                  // 52: consort.command.v1.Config
+	(*Facts)(nil),                   // 53: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 54: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 55: consort.command.v1.File
+	(*StageManifest)(nil),           // 56: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 57: consort.command.v1.Output
+	(*Commit)(nil),                  // 58: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 59: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 60: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 61: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 62: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 63: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 64: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 65: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 66: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 67: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 68: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 69: consort.command.v1.Names
+	(*SaveUser)(nil),                // 70: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 71: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 72: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 73: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 74: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 75: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 76: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 77: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 78: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 79: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 80: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 81: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 82: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 83: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 84: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 85: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 86: consort.command.v1.SetWebhook
+	(*ShareJob)(nil),                // 87: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 88: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 89: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 90: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 91: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 92: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 93: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 94: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 95: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 96: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 97: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 98: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 99: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 100: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 101: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 102: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 103: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 104: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 105: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 106: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 107: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 108: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	8,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	9,   // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	11,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	12,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	13,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	14,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	10,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	15,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	17,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	16,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	19,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	20,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	35,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	36,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	37,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	38,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	39,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	40,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	41,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	42,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	52,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	54,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	56,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	57,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	59,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	44,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	60,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	61,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	62,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	63,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	64,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	31,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	65,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	66,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	68,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	69,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	70,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	71,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	73,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	74,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	78,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	79,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	80,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	77,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	85,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	86,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	87,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	75,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	76,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	81,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	82,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	84,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	88,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	89,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	24,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	21,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	22,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	23,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	28,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	29,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	91,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	92,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	93,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	94,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	95,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	96,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	72,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	98,  // 67: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	101, // 68: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	103, // 69: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	0,   // 70: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	102, // 71: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	10,  // 72: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	18,  // 73: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	25,  // 74: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,   // 75: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,   // 76: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	30,  // 77: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	27,  // 78: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	26,  // 79: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	26,  // 80: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	53,  // 81: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	25,  // 82: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	26,  // 83: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	32,  // 84: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	33,  // 85: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	34,  // 86: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	97,  // 87: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	25,  // 88: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	26,  // 89: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	32,  // 90: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	34,  // 91: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	43,  // 92: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	45,  // 93: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	46,  // 94: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	47,  // 95: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	49,  // 96: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	50,  // 97: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	51,  // 98: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 99: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	58,  // 100: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	51,  // 101: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	48,  // 102: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	51,  // 103: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	48,  // 104: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	58,  // 105: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	55,  // 106: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	90,  // 107: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	51,  // 108: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	48,  // 109: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	58,  // 110: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	67,  // 111: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	67,  // 112: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 113: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	83,  // 114: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 115: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 116: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	53,  // 117: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	53,  // 118: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	25,  // 119: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	85,  // 120: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	105, // 121: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	35,  // 122: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	106, // 123: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	99,  // 124: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	35,  // 125: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	46,  // 126: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	55,  // 127: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	100, // 128: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	53,  // 129: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	100, // 130: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	5,   // 131: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	104, // 132: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	71,  // 133: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	10,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	12,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	13,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	14,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	15,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	11,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	16,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	19,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	17,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	21,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	22,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	37,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	38,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	39,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	40,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	41,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	42,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	43,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	44,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	54,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	56,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	58,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	59,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	61,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	46,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	62,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	63,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	64,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	65,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	66,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	33,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	67,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	68,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	70,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	71,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	72,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	73,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	75,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	76,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	80,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	81,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	82,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	79,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	87,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	88,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	89,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	77,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	78,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	83,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	84,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	86,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	90,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	91,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	26,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	23,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	24,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	25,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	30,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	31,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	93,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	94,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	95,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	96,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	97,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	98,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	74,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	100, // 67: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	103, // 68: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	105, // 69: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 70: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	0,   // 71: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	104, // 72: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 73: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 74: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 75: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 76: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 77: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 78: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 79: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 80: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 81: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 82: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	55,  // 83: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 84: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 85: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 86: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 87: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	36,  // 88: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	99,  // 89: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 90: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 91: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 92: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 93: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	45,  // 94: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	47,  // 95: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	48,  // 96: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	49,  // 97: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	51,  // 98: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	52,  // 99: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	53,  // 100: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	55,  // 101: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	60,  // 102: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	53,  // 103: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	50,  // 104: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	53,  // 105: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	50,  // 106: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	60,  // 107: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	57,  // 108: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	92,  // 109: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	53,  // 110: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	50,  // 111: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	60,  // 112: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	69,  // 113: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	69,  // 114: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 115: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	85,  // 116: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 117: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 118: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	55,  // 119: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	55,  // 120: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 121: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	87,  // 122: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	107, // 123: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	37,  // 124: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	108, // 125: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	101, // 126: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	37,  // 127: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	48,  // 128: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	57,  // 129: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	102, // 130: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	55,  // 131: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	102, // 132: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 133: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	106, // 134: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	73,  // 135: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	136, // [136:136] is the sub-list for method output_type
+	136, // [136:136] is the sub-list for method input_type
+	136, // [136:136] is the sub-list for extension type_name
+	136, // [136:136] is the sub-list for extension extendee
+	0,   // [0:136] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -10314,20 +10450,21 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_ImportJobs)(nil),
 		(*Command_StageImport)(nil),
 		(*Command_ImportUser)(nil),
+		(*Command_Remove)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[30].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[45].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[62].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[64].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[86].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[46].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[63].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[65].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   101,
+			NumEnums:      7,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

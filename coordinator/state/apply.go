@@ -212,6 +212,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.revokeSite(body.RevokeSite)
 	case *command.Command_SetClosed:
 		return t.setClosed(body.SetClosed)
+	case *command.Command_Remove:
+		return t.remove(body.Remove)
 	case *command.Command_PutFirst:
 		return t.putFirst(body.PutFirst)
 	case *command.Command_HoldFolder:

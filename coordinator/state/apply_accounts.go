@@ -38,6 +38,9 @@ func (t *tx) saveUser(c *command.SaveUser) *command.Result {
 	}
 	u := &User{Name: c.Name, CreatedUs: t.now}
 	exists := t.get(keyUser(c.Name), u)
+	if u.RemovedUs > 0 {
+		return refuseRemoved("user", u.Name)
+	}
 	if refusal := checkExists("user", c.Name, c.Create, exists); refusal != nil {
 		return refusal
 	}
@@ -261,6 +264,10 @@ func (t *tx) prepareUser(c *command.AddToken, _ *Token) *command.Result {
 	switch {
 	case !exists && !c.Configured:
 		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
+	case u.RemovedUs > 0 && c.Configured: // the token opens nothing, and must not keep the node from starting
+		return nil
+	case u.RemovedUs > 0:
+		return refuseRemoved("user", u.Name)
 	case u.Application != "":
 		return refuseApplicationUser(u)
 	case len(c.Codes) > 0:

@@ -2213,6 +2213,7 @@ type Site struct {
 	FormerKeys     [][]byte               `protobuf:"bytes,11,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`          // earlier public keys: older fragments are signed with them
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
+	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2338,6 +2339,13 @@ func (x *Site) GetClosedMessage() string {
 	return ""
 }
 
+func (x *Site) GetRemovedUs() int64 {
+	if x != nil {
+		return x.RemovedUs
+	}
+	return 0
+}
+
 // ClosedDefinition is a definition of which no jobs are queued or started, in all versions.
 type ClosedDefinition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2345,6 +2353,7 @@ type ClosedDefinition struct {
 	ClosedUs      int64                  `protobuf:"varint,2,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"` // for users
 	ByOperator    bool                   `protobuf:"varint,4,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
+	Removed       bool                   `protobuf:"varint,300,opt,name=removed,proto3" json:"removed,omitempty"` // so it stays closed; from level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2403,6 +2412,13 @@ func (x *ClosedDefinition) GetMessage() string {
 func (x *ClosedDefinition) GetByOperator() bool {
 	if x != nil {
 		return x.ByOperator
+	}
+	return false
+}
+
+func (x *ClosedDefinition) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
 	}
 	return false
 }
@@ -2870,6 +2886,7 @@ type User struct {
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
+	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 9
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3021,6 +3038,13 @@ func (x *User) GetFormer() *command.FormerUser {
 		return x.Former
 	}
 	return nil
+}
+
+func (x *User) GetRemovedUs() int64 {
+	if x != nil {
+		return x.RemovedUs
+	}
+	return 0
 }
 
 // Invitation is a secret with which a user can set a password once.
@@ -4607,7 +4631,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xaa\x03\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xca\x03\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -4626,13 +4650,16 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vformer_keys\x18\v \x03(\fR\n" +
 	"formerKeys\x12\x1b\n" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
-	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\"~\n" +
+	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
+	"\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"\x99\x01\n" +
 	"\x10ClosedDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tclosed_us\x18\x02 \x01(\x03R\bclosedUs\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1f\n" +
 	"\vby_operator\x18\x04 \x01(\bR\n" +
-	"byOperator\"U\n" +
+	"byOperator\x12\x19\n" +
+	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"U\n" +
 	"\aContent\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\rzero_since_us\x18\x02 \x01(\x03R\vzeroSinceUs\x12\x12\n" +
@@ -4674,7 +4701,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xc3\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xe3\x04\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -4697,7 +4724,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"invitation\x18\f \x01(\v2\x1c.consort.state.v1.InvitationR\n" +
 	"invitation\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\x127\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\"C\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x1e\n" +
+	"\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +

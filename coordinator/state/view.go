@@ -252,9 +252,6 @@ func (v *View) SiteFragments(site string, from uint64, limit int) ([]SiteFragmen
 	return found, err
 }
 
-// Sites returns all sites by name, including revoked ones.
-func (v *View) Sites() ([]*Site, error) { return readAll[Site](v, newKey(tagSite)) }
-
 // Request returns the request for which a principal used an idempotency key, with its result.
 func (v *View) Request(principal, key string) (*Request, error) {
 	return readOne(v, keyRequest(principal, key), new(Request))

@@ -33,7 +33,7 @@ const (
 
 // Header is the first entry of a backup.
 type Header struct {
-	Format  int               `json:"format"` // default: FormatWhole
+	Format  int               `json:"format"`  // default: FormatWhole
 	Version string            `json:"version"` // of the coordinator
 	Cluster string            `json:"cluster"`
 	Time    time.Time         `json:"time"`

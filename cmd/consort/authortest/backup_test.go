@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"filippo.io/age"
@@ -68,7 +67,7 @@ func restore(t *testing.T, path, keyFile string, wantMissing int) *coordtest.Nod
 	if s, err := coordinator.Restore(t.Context(), backup, dir, slog.New(slog.DiscardHandler)); err != nil || s.Missing != wantMissing {
 		t.Fatalf("restore: %+v, %v; want %d missing files", s, err, wantMissing)
 	}
-	return coordtest.New(t, func(c *coordinator.Config) { c.Data = dir })
+	return coordtest.New(t, func(c *coordinator.Config) { c.Dir = dir })
 }
 
 func wantResult(t *testing.T, n *coordtest.Node, path, want string) {
@@ -98,7 +97,7 @@ func TestTokenForBackups(t *testing.T) {
 	for _, line := range []string{"job ls", "user list", "token add --name more", "cluster invite", "cluster status"} {
 		w.nightly.want(6, "", line)
 	}
-	w.Want(http.StatusForbidden, w.GetAs(w.nightly.token, "/rest/trial/"+job))
+	w.Want(http.StatusNotFound, w.GetAs(w.nightly.token, "/rest/trial/"+job))
 	reader := w.operator
 	reader.token = w.operator.ok("token add --name reader --scope read")
 	for _, u := range []user{w.alice, reader} {
@@ -146,7 +145,9 @@ func TestDamagedBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, damaged := range []string{string(data[:len(data)/2]), strings.Replace(string(data), "trial", "trail", 1)} {
+		changed := bytes.Clone(data)
+		changed[len(data)/2] ^= 1
+		for _, damaged := range []string{string(data[:len(data)/2]), string(changed)} {
 			w.nightly.want(1, "incomplete or damaged", "cluster check-backup", write(t, path, damaged))
 		}
 		write(t, path, string(data))

@@ -13,7 +13,7 @@ func (a *App) siteCommand() *cobra.Command {
 	cmd := commandGroup("site", "List the sites that run jobs, invite new ones",
 		`A site is a cluster that runs jobs. Its agent connects to the server and asks for jobs; the server never connects to
 a site.`,
-		a.siteListCommand(), a.siteAddCommand(), a.siteRevokeCommand(),
+		a.siteListCommand(), a.siteAddCommand(), a.siteRevokeCommand(), a.removalCommand("site", "meudon"),
 		a.siteDrainCommand(), a.siteResumeCommand())
 	cmd.Aliases = []string{"sites"}
 	return cmd

@@ -9,6 +9,12 @@ import (
 // adminTabs are the pages of the administration. The name is the part of the path after /admin/.
 var adminTabs = []struct{ name, title string }{
 	{"", "Overview"},
+	{"users", "Users"},
+	{"groups", "Groups"},
+	{"sites", "Sites"},
+	{"codes", "Codes"},
+	{"access", "Access"},
+	{"audit", "Audit"},
 }
 
 // AdminHead is what the template "admin-head" shows.

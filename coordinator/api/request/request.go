@@ -72,6 +72,9 @@ func LinkURL(c *fiber.Ctx, job, secret string) string {
 	return Base(c) + EscapePath("jobs", job, "open") + "?key=" + url.QueryEscape(secret)
 }
 
+// InvitationURL returns the address at which an invited user sets a password.
+func InvitationURL(c *fiber.Ctx, secret string) string { return Base(c) + "/password?key=" + secret }
+
 // Context returns the context of a request. It has the request id for the log, and ends when the server stops. It does
 // not end when the client disconnects; ClientContext does.
 func Context(c *fiber.Ctx) context.Context { return c.UserContext() }

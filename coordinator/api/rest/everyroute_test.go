@@ -184,6 +184,7 @@ func (c *contract) useAccounts() {
 func (c *contract) useCluster() {
 	c.call(201, "POST /sites", `{"name":"lyon"}`)
 	c.call(204, "DELETE /sites/lyon", "")
+	c.call(204, "POST /removals", `{"kind":"site","name":"lyon"}`)
 	for _, path := range []string{"sites", "version", "openapi.json", "cluster"} {
 		c.call(200, "GET /"+path, "")
 	}
