@@ -23,6 +23,7 @@ import (
 	"consort/coordinator/accounts"
 	"consort/coordinator/api"
 	"consort/coordinator/attempts"
+	"consort/coordinator/attention"
 	"consort/coordinator/auth"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
@@ -61,6 +62,11 @@ type Server struct {
 	secret   pki.Secret
 	ca       *pki.Authority
 	registry *prometheus.Registry
+
+	nodeIdentity  *pki.Identity
+	tls           *tls.Config // of HTTPS; nil without tls_cert
+	endedAttempts *attention.Attempts
+	attention     *attention.Service
 
 	hub      *watch.Hub
 	files    *content.Store
@@ -115,6 +121,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, hub: watch.New(), registry: metrics.NewRegistry(), started: make(chan struct{})}
+	s.endedAttempts = attention.NewAttempts()
 	s.background.failed = make(chan error, 1)
 	if err := s.start(ctx); err != nil {
 		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
@@ -170,7 +177,7 @@ func (s *Server) listen(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("tls_cert, tls_key: %w", err)
 	}
-	s.http = tls.NewListener(s.http, conf)
+	s.tls, s.http = conf, tls.NewListener(s.http, conf)
 	return nil
 }
 
@@ -228,7 +235,6 @@ func (s *Server) buildServices(context.Context) error {
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
 	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, wallClock: s.cfg.WallClock}
-	s.buildNodes(guard)
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
 		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
@@ -239,6 +245,7 @@ func (s *Server) buildServices(context.Context) error {
 		Logger: s.cfg.Logger.With("part", "notices"), Now: s.log.now, PagesURL: s.pagesURL,
 		Mail: s.cfg.Mail, Webhooks: s.cfg.Webhooks, Key: s.secret.Key("webhooks"),
 	})
+	s.buildNodes(guard)
 	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
 	s.sites = sites.New(sites.Config{
@@ -250,6 +257,7 @@ func (s *Server) buildServices(context.Context) error {
 		return err
 	}
 	s.buildLeaderWork(guard)
+	s.buildAttention(guard)
 
 	s.Provenance = provenance.New(provenance.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Log: s.log, State: s.state, Files: s.allFiles, Guard: guard,

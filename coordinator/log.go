@@ -125,7 +125,7 @@ func leaderStarted(node string) func(term uint64, now time.Time) []byte {
 // publish gives the state's events to the scheduler and to the hub, which wakes those who wait. It also closes the
 // connections of revoked sites.
 func (s *Server) publish(events []state.Event) {
-	events = s.takeFileEvents(events)
+	events = s.takeOwnEvents(events)
 	s.changes.Add(events)
 	s.chains.Add(events)
 	out := make([]watch.Event, len(events))

@@ -66,6 +66,8 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/definitions/:name/check"}:   {`{"parameters":{"data":["consort:JOB/answer"]}}`},
 	{"PUT", "/api/v1/closed"}:                     {`{"kind":"definition","name":"MARK-code","closed":true}`},
 	{"PUT", "/api/v1/account/webhook"}:            {`{"url":""}`},
+	{"PUT", "/api/v1/account/alerts"}:             {`{"alerts":"webhook"}`},
+	{"POST", "/admin/alerts"}:                     {"alerts=webhook"},
 	{"POST", "/jobs/:id/share"}:                   {"user=bob", "days=9", "remove-group=users"},
 	{"POST", "/api/v1/jobs/:id/links"}:            {`{"days":9}`},
 	{"PATCH", "/api/v1/jobs/:id/sharing"}:         {`{"addUsers":["alice","bob"]}`},

@@ -19,6 +19,7 @@ import (
 	apisites "consort/coordinator/api/sites"
 	"consort/coordinator/api/uws"
 	"consort/coordinator/api/web"
+	"consort/coordinator/api/web/adminpage"
 	"consort/coordinator/api/web/authorpage"
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/helppage"
@@ -67,7 +68,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
-			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard),
+			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -140,6 +141,10 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
 	}
+	overview, err := adminpage.New(adminpage.Config{Attention: s.attention, Accounts: s.accounts, Feeds: feeds})
+	if err != nil {
+		return nil, fmt.Errorf("overview for operators: %w", err)
+	}
 	manage, err := managepage.New(managepage.Config{
 		Accounts: s.accounts, Sites: s.sites, Definitions: s.definitions, Guard: guard,
 	})
@@ -151,7 +156,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		return nil, fmt.Errorf("help pages: %w", err)
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
-	return []api.RouteGroup{lists, form, job, sweep, authors, manage, help}, nil
+	return []api.RouteGroup{lists, form, job, sweep, authors, overview, manage, help}, nil
 }
 
 // openID returns the providers at which users can log in.

@@ -72,7 +72,7 @@ var layers = [][]string{
 	{"coordinator/api"},
 	{"coordinator/sweeps/export"},
 	{"coordinator/scheduler", "coordinator/housekeeping", "coordinator/provenance", "coordinator/sweeps",
-		"coordinator/imports"},
+		"coordinator/imports", "coordinator/attention"},
 	{"coordinator/scheduler/queue"},
 	{"coordinator/jobs"},
 	{"coordinator/attempts", "coordinator/datalink"},

@@ -367,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -422,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -494,6 +494,7 @@ type Command struct {
 	//	*Command_DeleteGroup
 	//	*Command_MarkNotified
 	//	*Command_SetWebhook
+	//	*Command_SetAlerts
 	//	*Command_SetClosed
 	//	*Command_PutFirst
 	//	*Command_Migrate
@@ -1058,6 +1059,15 @@ func (x *Command) GetSetWebhook() *SetWebhook {
 	return nil
 }
 
+func (x *Command) GetSetAlerts() *SetAlerts {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetAlerts); ok {
+			return x.SetAlerts
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetClosed() *SetClosed {
 	if x != nil {
 		if x, ok := x.Body.(*Command_SetClosed); ok {
@@ -1441,6 +1451,10 @@ type Command_SetWebhook struct {
 	SetWebhook *SetWebhook `protobuf:"bytes,126,opt,name=set_webhook,json=setWebhook,proto3,oneof"`
 }
 
+type Command_SetAlerts struct {
+	SetAlerts *SetAlerts `protobuf:"bytes,260,opt,name=set_alerts,json=setAlerts,proto3,oneof"`
+}
+
 type Command_SetClosed struct {
 	SetClosed *SetClosed `protobuf:"bytes,130,opt,name=set_closed,json=setClosed,proto3,oneof"`
 }
@@ -1620,6 +1634,8 @@ func (*Command_DeleteGroup) isCommand_Body() {}
 func (*Command_MarkNotified) isCommand_Body() {}
 
 func (*Command_SetWebhook) isCommand_Body() {}
+
+func (*Command_SetAlerts) isCommand_Body() {}
 
 func (*Command_SetClosed) isCommand_Body() {}
 
@@ -7654,6 +7670,59 @@ func (x *SetWebhook) GetSalt() []byte {
 	return nil
 }
 
+// SetAlerts sets how a user hears of what needs attention. From level 9.
+type SetAlerts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Alerts        string                 `protobuf:"bytes,2,opt,name=alerts,proto3" json:"alerts,omitempty"` // mail, webhook; empty: not at all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetAlerts) Reset() {
+	*x = SetAlerts{}
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetAlerts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetAlerts) ProtoMessage() {}
+
+func (x *SetAlerts) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
+func (*SetAlerts) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *SetAlerts) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetAlerts) GetAlerts() string {
+	if x != nil {
+		return x.Alerts
+	}
+	return ""
+}
+
 // ShareJob changes who can read a job besides its owner. Names that are already there, or already gone, change nothing.
 type ShareJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7668,7 +7737,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7749,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7762,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7744,7 +7813,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7756,7 +7825,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7769,7 +7838,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7811,7 +7880,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7823,7 +7892,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7836,7 +7905,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7868,7 +7937,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7880,7 +7949,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7893,7 +7962,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -7942,7 +8011,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7954,7 +8023,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7967,7 +8036,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *PutFirst) GetId() string {
@@ -7997,7 +8066,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8009,7 +8078,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8022,7 +8091,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Value) GetName() string {
@@ -8067,7 +8136,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8079,7 +8148,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8092,7 +8161,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8148,7 +8217,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8160,7 +8229,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8173,7 +8242,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -8297,7 +8366,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8309,7 +8378,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8322,7 +8391,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -8384,7 +8453,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8396,7 +8465,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8409,7 +8478,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8433,7 +8502,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8445,7 +8514,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8458,7 +8527,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8501,7 +8570,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +8582,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +8595,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StartRows) GetId() string {
@@ -8562,7 +8631,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8574,7 +8643,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8587,7 +8656,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8622,7 +8691,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8703,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8716,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -8691,7 +8760,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8772,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8785,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -8835,7 +8904,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8847,7 +8916,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8860,7 +8929,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -8889,7 +8958,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8901,7 +8970,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8914,7 +8983,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StageImport) GetJob() string {
@@ -8950,7 +9019,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8962,7 +9031,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8975,7 +9044,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -9013,7 +9082,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9025,7 +9094,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9038,7 +9107,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ImportUser) GetName() string {
@@ -9082,7 +9151,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9094,7 +9163,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9107,7 +9176,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9149,7 +9218,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +9230,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +9243,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -9209,7 +9278,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9221,7 +9290,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9234,7 +9303,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -9262,7 +9331,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x90'\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xd1'\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -9339,6 +9408,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\rmark_notified\x18} \x01(\v2 .consort.command.v1.MarkNotifiedH\x00R\fmarkNotified\x12A\n" +
 	"\vset_webhook\x18~ \x01(\v2\x1e.consort.command.v1.SetWebhookH\x00R\n" +
 	"setWebhook\x12?\n" +
+	"\n" +
+	"set_alerts\x18\x84\x02 \x01(\v2\x1d.consort.command.v1.SetAlertsH\x00R\tsetAlerts\x12?\n" +
 	"\n" +
 	"set_closed\x18\x82\x01 \x01(\v2\x1d.consort.command.v1.SetClosedH\x00R\tsetClosed\x12<\n" +
 	"\tput_first\x18\x83\x01 \x01(\v2\x1c.consort.command.v1.PutFirstH\x00R\bputFirst\x128\n" +
@@ -9950,7 +10021,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"SetWebhook\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
-	"\x04salt\x18\x03 \x01(\fR\x04salt\"\x9e\x01\n" +
+	"\x04salt\x18\x03 \x01(\fR\x04salt\"7\n" +
+	"\tSetAlerts\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
+	"\x06alerts\x18\x02 \x01(\tR\x06alerts\"\x9e\x01\n" +
 	"\bShareJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
 	"\tadd_users\x18\x02 \x03(\tR\baddUsers\x12\x1d\n" +
@@ -10118,7 +10192,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -10207,28 +10281,29 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*MarkNotified)(nil),            // 84: consort.command.v1.MarkNotified
 	(*Notice)(nil),                  // 85: consort.command.v1.Notice
 	(*SetWebhook)(nil),              // 86: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 87: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 88: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 89: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 90: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 91: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 92: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 93: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 94: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 95: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 96: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 97: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 98: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 99: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 100: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 101: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 102: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 103: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 104: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 105: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 106: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 107: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 108: consort.command.v1.RowOfSweep.Source
+	(*SetAlerts)(nil),               // 87: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 88: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 89: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 90: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 91: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 92: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 93: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 94: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 95: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 96: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 97: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 98: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 99: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 100: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 101: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 102: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 103: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 104: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 105: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 106: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 107: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 108: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 109: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -10275,103 +10350,104 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	81,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
 	82,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
 	79,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	87,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	88,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	89,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	88,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	89,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	90,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
 	77,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
 	78,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
 	83,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
 	84,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
 	86,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	90,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	91,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	26,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	23,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	24,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	25,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	30,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	31,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	93,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	94,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	95,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	96,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	97,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	98,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	74,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	100, // 67: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	103, // 68: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	105, // 69: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	18,  // 70: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	0,   // 71: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	104, // 72: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 73: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 74: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 75: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 76: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 77: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 78: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 79: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 80: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 81: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 82: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	55,  // 83: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 84: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 85: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 86: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 87: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	36,  // 88: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	99,  // 89: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 90: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 91: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 92: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 93: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	45,  // 94: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	47,  // 95: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	48,  // 96: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	49,  // 97: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	51,  // 98: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	52,  // 99: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	53,  // 100: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	55,  // 101: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	60,  // 102: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	53,  // 103: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	50,  // 104: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	53,  // 105: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	50,  // 106: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	60,  // 107: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	57,  // 108: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	92,  // 109: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	53,  // 110: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	50,  // 111: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	60,  // 112: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	69,  // 113: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	69,  // 114: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 115: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	85,  // 116: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 117: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 118: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	55,  // 119: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	55,  // 120: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 121: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	87,  // 122: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	107, // 123: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	37,  // 124: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	108, // 125: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	101, // 126: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	37,  // 127: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	48,  // 128: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	57,  // 129: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	102, // 130: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	55,  // 131: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	102, // 132: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 133: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	106, // 134: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	73,  // 135: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	136, // [136:136] is the sub-list for method output_type
-	136, // [136:136] is the sub-list for method input_type
-	136, // [136:136] is the sub-list for extension type_name
-	136, // [136:136] is the sub-list for extension extendee
-	0,   // [0:136] is the sub-list for field type_name
+	87,  // 52: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	91,  // 53: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	92,  // 54: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	26,  // 55: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	23,  // 56: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	24,  // 57: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	25,  // 58: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	30,  // 59: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	31,  // 60: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	94,  // 61: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	95,  // 62: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	96,  // 63: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	97,  // 64: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	98,  // 65: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	99,  // 66: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	74,  // 67: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	101, // 68: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	104, // 69: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	106, // 70: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 71: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	0,   // 72: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	105, // 73: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 74: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 75: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 76: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 77: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 78: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 79: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 80: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 81: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 82: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 83: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	55,  // 84: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 85: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 86: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 87: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 88: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	36,  // 89: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	100, // 90: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 91: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 92: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 93: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 94: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	45,  // 95: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	47,  // 96: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	48,  // 97: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	49,  // 98: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	51,  // 99: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	52,  // 100: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	53,  // 101: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	55,  // 102: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	60,  // 103: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	53,  // 104: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	50,  // 105: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	53,  // 106: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	50,  // 107: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	60,  // 108: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	57,  // 109: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	93,  // 110: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	53,  // 111: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	50,  // 112: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	60,  // 113: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	69,  // 114: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	69,  // 115: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 116: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	85,  // 117: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 118: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 119: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	55,  // 120: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	55,  // 121: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 122: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	88,  // 123: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	108, // 124: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	37,  // 125: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	109, // 126: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	102, // 127: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	37,  // 128: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	48,  // 129: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	57,  // 130: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	103, // 131: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	55,  // 132: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	103, // 133: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 134: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	107, // 135: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	73,  // 136: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	137, // [137:137] is the sub-list for method output_type
+	137, // [137:137] is the sub-list for method input_type
+	137, // [137:137] is the sub-list for extension type_name
+	137, // [137:137] is the sub-list for extension extendee
+	0,   // [0:137] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -10432,6 +10508,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteGroup)(nil),
 		(*Command_MarkNotified)(nil),
 		(*Command_SetWebhook)(nil),
+		(*Command_SetAlerts)(nil),
 		(*Command_SetClosed)(nil),
 		(*Command_PutFirst)(nil),
 		(*Command_Migrate)(nil),
@@ -10456,15 +10533,15 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[46].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[63].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[65].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[89].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   102,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

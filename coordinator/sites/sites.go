@@ -281,7 +281,7 @@ func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, er
 
 // Status returns the current status of a site.
 func (s *Service) Status(name string) Status {
-	status := s.cfg.Presence.status(name)
+	status := s.cfg.Presence.Status(name)
 	status.OpenAttempts = len(s.cfg.State.OpenAttempts(name))
 	return status
 }

@@ -248,6 +248,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.markNotified(body.MarkNotified)
 	case *command.Command_SetWebhook:
 		return t.setWebhook(body.SetWebhook)
+	case *command.Command_SetAlerts:
+		return t.setAlerts(body.SetAlerts)
 	case *command.Command_Retract:
 		return t.retract(body.Retract)
 	case *command.Command_ShareJob:

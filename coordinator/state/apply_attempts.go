@@ -245,7 +245,7 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	retry := t.spec(j.Id).Retry
 	class, message := definition.Class(command.Clip(c.Class, maxReason)), command.Clip(c.Message, maxReason)
 	failure := &Failure{Class: string(class), Message: message}
-	if isFaultOfSite(class) {
+	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
 	}
 	needsUser := class == definition.ClassQuota || class == definition.ClassLost && retry.GetLost() != "stop"
@@ -364,6 +364,7 @@ func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 		t.indexAttemptEnd(j, a)
 	}
 	j.AttemptOpen = false
+	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Attempt: a})
 }
 
 // queuePurge requests the removal of the staged manifest of an attempt without results.

@@ -2883,6 +2883,7 @@ type User struct {
 	MoreOidcSubjects []string               `protobuf:"bytes,150,rep,name=more_oidc_subjects,json=moreOidcSubjects,proto3" json:"more_oidc_subjects,omitempty"` // at further providers, one for each; only with oidc_subject
 	WebhookUrl       string                 `protobuf:"bytes,60,opt,name=webhook_url,json=webhookUrl,proto3" json:"webhook_url,omitempty"`                      // gets the notices of jobs; empty: none
 	WebhookSalt      []byte                 `protobuf:"bytes,61,opt,name=webhook_salt,json=webhookSalt,proto3" json:"webhook_salt,omitempty"`                   // from which the secret of the webhook is derived
+	Alerts           string                 `protobuf:"bytes,260,opt,name=alerts,proto3" json:"alerts,omitempty"`                                               // mail, webhook: how the user hears of what needs attention; from level 9
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
@@ -3017,6 +3018,13 @@ func (x *User) GetWebhookSalt() []byte {
 		return x.WebhookSalt
 	}
 	return nil
+}
+
+func (x *User) GetAlerts() string {
+	if x != nil {
+		return x.Alerts
+	}
+	return ""
 }
 
 func (x *User) GetInvitation() *Invitation {
@@ -4701,7 +4709,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xe3\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfc\x04\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -4719,7 +4727,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x12more_oidc_subjects\x18\x96\x01 \x03(\tR\x10moreOidcSubjects\x12\x1f\n" +
 	"\vwebhook_url\x18< \x01(\tR\n" +
 	"webhookUrl\x12!\n" +
-	"\fwebhook_salt\x18= \x01(\fR\vwebhookSalt\x12<\n" +
+	"\fwebhook_salt\x18= \x01(\fR\vwebhookSalt\x12\x17\n" +
+	"\x06alerts\x18\x84\x02 \x01(\tR\x06alerts\x12<\n" +
 	"\n" +
 	"invitation\x18\f \x01(\v2\x1c.consort.state.v1.InvitationR\n" +
 	"invitation\x12!\n" +

@@ -60,6 +60,7 @@ const (
 	AccountEvent // a user, group, token or access rule
 	FileEvent    // a stored file has a new reference
 	SweepEvent   // a sweep or one of its rows
+	AttemptEvent // an attempt has ended
 )
 
 // Event reports that a record changed. It is published when the change can be read.
@@ -67,12 +68,14 @@ type Event struct {
 	Kind       EventKind
 	Job        string // JobEvent; SweepEvent: the id of the sweep
 	Owner      string // JobEvent, SweepEvent
-	Definition string // JobEvent, DefinitionEvent
+	Definition string // JobEvent, DefinitionEvent, AttemptEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt
 	File       string // FileEvent: its SHA-256
 	Phase      string // JobEvent
 	Version    uint64 // JobEvent
 	Chained    bool   // JobEvent: the job waits, or has waited, for other jobs
+
+	Attempt *Attempt // AttemptEvent; must not be changed or kept
 }
 
 // Config configures a Store.

@@ -31,7 +31,7 @@ func (h *Handlers) getVersion(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) getCluster(c *fiber.Ctx) error {
-	status, err := h.Nodes.Status(request.Context(c), request.Principal(c))
+	status, err := h.Attention.ClusterStatus(request.Context(c), request.Principal(c))
 	if err != nil {
 		return err
 	}

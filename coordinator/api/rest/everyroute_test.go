@@ -173,6 +173,8 @@ func (c *contract) useAccounts() {
 	c.call(204, "DELETE /users/carol/openid", "")
 	token := parse[userapi.Token](c.T, c.call(201, "POST /tokens", `{"user":"carol","name":"laptop"}`))
 	c.as(token.Token).call(200, "PUT /account/webhook", `{"url":""}`)
+	c.call(204, "PUT /account/alerts", `{"alerts":"none"}`)
+	c.call(200, "GET /attention", "")
 	c.as("").call(200, "POST /login", `{"sha256":"`+strings.Repeat("ab", 32)+`","machine":"laptop","scope":"all","days":1}`)
 	for _, path := range []string{"account", "usage?user=alice", "users", "groups", "tokens?user=*", "access", "audit"} {
 		c.call(200, "GET /"+path, "")

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/attention"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
@@ -49,6 +50,7 @@ type Config struct {
 	Imports     *imports.Service
 	Notices     *notify.Service
 	Nodes       *cluster.Service
+	Attention   *attention.Service
 	Backups     *backup.Service
 	Guard       *auth.Guard
 	Hub         *watch.Hub

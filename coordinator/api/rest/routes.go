@@ -24,7 +24,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Sites", Routes: h.siteRoutes()},
-		{Title: "Cluster", Routes: h.clusterRoutes()},
+		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
 		{Title: "Backups", Routes: h.backupRoutes()},
 		{Title: "Imports", Routes: h.importRoutes()},
 	}
