@@ -243,6 +243,7 @@ type policySummary struct {
 	software   map[string]string // declared versions by name
 	containers []string          // features
 	images     siteapi.Images
+	energy     *siteapi.Energy
 	drain      bool   // true: no job is accepted
 	problem    string // why
 	exposure   Exposure
@@ -269,7 +270,8 @@ func (p *policyFile) summary() policySummary {
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images()}
+		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images(),
+		energy: now.Energy.Factors()}
 }
 
 // describePolicyError describes an error in the policy for people at other sites. It names the place of the first

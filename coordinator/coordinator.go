@@ -43,6 +43,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
+	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry/metrics"
@@ -85,6 +86,7 @@ type Server struct {
 	nodes         *cluster.Service
 
 	accounts    *accounts.Service
+	usage       *usage.Service
 	notices     *notify.Service
 	definitions *definitions.Service
 	presence    *sites.Presence
@@ -246,6 +248,7 @@ func (s *Server) buildServices(context.Context) error {
 		Mail: s.cfg.Mail, Webhooks: s.cfg.Webhooks, Key: s.secret.Key("webhooks"),
 	})
 	s.buildNodes(guard)
+	s.usage = &usage.Service{Log: s.log, State: s.state, Guard: guard, Now: s.log.now}
 	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
 	s.sites = sites.New(sites.Config{

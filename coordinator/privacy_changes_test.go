@@ -104,6 +104,10 @@ var changes = map[route][]string{
 	{"PATCH", "/api/v1/sweeps/:name/sharing"}:     {`{"addUsers":["alice","bob"]}`},
 	{"DELETE", "/api/v1/sweeps/:name"}:            {""},
 
+	{"PUT", "/api/v1/groups/:name/budget"}:    {`{"after":"2020-01","before":"2039-01","coreHours":0}`},
+	{"DELETE", "/api/v1/groups/:name/budget"}: {""},
+	{"POST", "/usage/budget"}:                 {"group=users&from=2020-01&to=2039-01&hours=0"},
+
 	{"POST", "/sweeps/:name/retry"}:  {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
 	{"POST", "/sweeps/:name/delete"}: {""},
@@ -224,7 +228,7 @@ func (w *privacy) snapshot() string {
 		}
 	}
 	for _, path := range []string{
-		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions",
+		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions", "/budgets",
 	} {
 		read(path)
 	}

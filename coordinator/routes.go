@@ -26,6 +26,7 @@ import (
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/api/web/managepage"
 	"consort/coordinator/api/web/sweeppage"
+	"consort/coordinator/api/web/usagepage"
 	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
@@ -57,7 +58,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 	crates := provformat.Crates{Jobs: s.jobs, Provenance: records, Authority: authority}
 	lists := uws.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
-		Guard:       guard,
+		Guard: guard, BudgetWarnings: s.usage.Warnings,
 		SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
 	}
 	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates})
@@ -67,7 +68,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
-			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
+			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
 		}),
 		wheel.Handlers{},
@@ -118,7 +119,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	form, err := codeform.New(codeform.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
-		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes,
+		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes, Usage: s.usage,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a code: %w", err)
@@ -136,6 +137,10 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a sweep: %w", err)
+	}
+	use, err := usagepage.New(s.usage, s.Provenance)
+	if err != nil {
+		return nil, fmt.Errorf("page of the use: %w", err)
 	}
 	authors, err := authorpage.New(s.definitions, s.scheduler)
 	if err != nil {
@@ -156,7 +161,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		return nil, fmt.Errorf("help pages: %w", err)
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
-	return []api.RouteGroup{lists, form, job, sweep, authors, overview, manage, help}, nil
+	return []api.RouteGroup{lists, form, job, sweep, use, authors, overview, manage, help}, nil
 }
 
 // openID returns the providers at which users can log in.

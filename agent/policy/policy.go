@@ -44,6 +44,7 @@ type Policy struct {
 	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Cache       Cache               `toml:"cache,omitempty"`       // where codes keep what they download
+	Energy      *Energy             `toml:"energy,omitempty"`      // factors for the estimate of energy; missing: it is unknown
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 
 	ModulesInit string `toml:"modules_init,omitempty"` // script that defines the command module
@@ -320,6 +321,7 @@ func (p *Policy) problems() []problem {
 	all = append(all, p.Fetch.problems()...)
 	all = append(all, dataProblems(p.Data)...)
 	all = append(all, p.Cache.problems()...)
+	all = append(all, p.Energy.problems()...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
 	return append(all, p.softwareProblems()...)
 }

@@ -34,6 +34,7 @@ const (
 	ReadSites                      // Cluster
 	ManageSite                     // Site: add, revoke or drain it, give it a new key, choose who may use it
 	UseSite                        // Site: whether jobs of the principal may run there
+	ReadUsage                      // Cluster: the sums of use and the budgets of all; Site: those of the site
 	ReadOwnAccount                 // Cluster: the own address, roles and groups, and the jobs that use the most space
 	ReadAccounts                   // Cluster: users, groups and access rules
 	ManageAccounts                 // Cluster
@@ -55,11 +56,11 @@ var scopes = map[string][]Action{
 	state.ScopeBackup: {Backup},
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadAttention, ReadDrafts, ReadOwnAccount,
+		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadAttention, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -211,6 +212,8 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return (p.Anonymous || user != nil) && g.isListed(p, user, o)
 	case ReadUse:
 		return auditor || user.has(state.RoleAuthor+o.name)
+	case ReadUsage:
+		return auditor || o.kind == siteObject && user.has(state.RoleSiteAdmin+o.name)
 	case UploadDefinition:
 		return user != nil && slices.ContainsFunc(user.Roles, isAuthorRole)
 	case AddDefinition:

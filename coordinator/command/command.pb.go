@@ -315,7 +315,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72, 0}
 }
 
 type Value_Type int32
@@ -367,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -422,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -509,6 +509,8 @@ type Command struct {
 	//	*Command_PassSweep
 	//	*Command_ResetRows
 	//	*Command_StartRows
+	//	*Command_CountStoredUse
+	//	*Command_SetBudget
 	//	*Command_AddApplicationUser
 	//	*Command_ImportJobs
 	//	*Command_StageImport
@@ -1194,6 +1196,24 @@ func (x *Command) GetStartRows() *StartRows {
 	return nil
 }
 
+func (x *Command) GetCountStoredUse() *CountStoredUse {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CountStoredUse); ok {
+			return x.CountStoredUse
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetBudget() *SetBudget {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetBudget); ok {
+			return x.SetBudget
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAddApplicationUser() *AddApplicationUser {
 	if x != nil {
 		if x, ok := x.Body.(*Command_AddApplicationUser); ok {
@@ -1511,6 +1531,14 @@ type Command_StartRows struct {
 	StartRows *StartRows `protobuf:"bytes,175,opt,name=start_rows,json=startRows,proto3,oneof"`
 }
 
+type Command_CountStoredUse struct {
+	CountStoredUse *CountStoredUse `protobuf:"bytes,240,opt,name=count_stored_use,json=countStoredUse,proto3,oneof"` // these from level 9
+}
+
+type Command_SetBudget struct {
+	SetBudget *SetBudget `protobuf:"bytes,241,opt,name=set_budget,json=setBudget,proto3,oneof"`
+}
+
 type Command_AddApplicationUser struct {
 	AddApplicationUser *AddApplicationUser `protobuf:"bytes,200,opt,name=add_application_user,json=addApplicationUser,proto3,oneof"` // from level 7
 }
@@ -1664,6 +1692,10 @@ func (*Command_PassSweep) isCommand_Body() {}
 func (*Command_ResetRows) isCommand_Body() {}
 
 func (*Command_StartRows) isCommand_Body() {}
+
+func (*Command_CountStoredUse) isCommand_Body() {}
+
+func (*Command_SetBudget) isCommand_Body() {}
 
 func (*Command_AddApplicationUser) isCommand_Body() {}
 
@@ -4468,7 +4500,8 @@ type GrantLeases struct {
 	Leases       []*Lease               `protobuf:"bytes,3,rep,name=leases,proto3" json:"leases,omitempty"`                                   // at most 200
 	// The site has these attempts already: they began after the backup from which the state was restored. So they continue
 	// also if the site gets no new jobs.
-	Resume        bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume        bool    `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"` // of the site's policy; from level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4531,6 +4564,204 @@ func (x *GrantLeases) GetResume() bool {
 	return false
 }
 
+func (x *GrantLeases) GetEnergy() *Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
+// Energy has the factors from which the energy of a site's jobs is estimated; see siteapi.Energy.
+type Energy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WattsPerCore  float64                `protobuf:"fixed64,1,opt,name=watts_per_core,json=wattsPerCore,proto3" json:"watts_per_core,omitempty"`
+	WattsPerGpu   float64                `protobuf:"fixed64,2,opt,name=watts_per_gpu,json=wattsPerGpu,proto3" json:"watts_per_gpu,omitempty"`
+	Pue           float64                `protobuf:"fixed64,3,opt,name=pue,proto3" json:"pue,omitempty"`
+	GramsPerKwh   float64                `protobuf:"fixed64,4,opt,name=grams_per_kwh,json=gramsPerKwh,proto3" json:"grams_per_kwh,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Energy) Reset() {
+	*x = Energy{}
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Energy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Energy) ProtoMessage() {}
+
+func (x *Energy) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Energy.ProtoReflect.Descriptor instead.
+func (*Energy) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Energy) GetWattsPerCore() float64 {
+	if x != nil {
+		return x.WattsPerCore
+	}
+	return 0
+}
+
+func (x *Energy) GetWattsPerGpu() float64 {
+	if x != nil {
+		return x.WattsPerGpu
+	}
+	return 0
+}
+
+func (x *Energy) GetPue() float64 {
+	if x != nil {
+		return x.Pue
+	}
+	return 0
+}
+
+func (x *Energy) GetGramsPerKwh() float64 {
+	if x != nil {
+		return x.GramsPerKwh
+	}
+	return 0
+}
+
+// CountStoredUse adds some attempts from before level 9 to the sums of use. The result is done when all are counted.
+type CountStoredUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountStoredUse) Reset() {
+	*x = CountStoredUse{}
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountStoredUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountStoredUse) ProtoMessage() {}
+
+func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
+func (*CountStoredUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+}
+
+// SetBudget gives a group a budget. It replaces the one with the same site and period.
+type SetBudget struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Site          string                 `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`      // empty: all sites together
+	After         int32                  `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`   // the first month, counted from January of the year 0
+	Before        int32                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // the month after the last one
+	CoreMs        int64                  `protobuf:"varint,5,opt,name=core_ms,json=coreMs,proto3" json:"core_ms,omitempty"`
+	Remove        bool                   `protobuf:"varint,6,opt,name=remove,proto3" json:"remove,omitempty"` // remove the budget instead
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetBudget) Reset() {
+	*x = SetBudget{}
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetBudget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetBudget) ProtoMessage() {}
+
+func (x *SetBudget) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
+func (*SetBudget) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *SetBudget) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *SetBudget) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SetBudget) GetAfter() int32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *SetBudget) GetBefore() int32 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *SetBudget) GetCoreMs() int64 {
+	if x != nil {
+		return x.CoreMs
+	}
+	return 0
+}
+
+func (x *SetBudget) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
 // Lease names an attempt. The epoch is that of the job + 1, or more after a restore from a backup.
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4542,7 +4773,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +4785,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +4798,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Lease) GetJob() string {
@@ -4599,7 +4830,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4611,7 +4842,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4624,7 +4855,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -4674,7 +4905,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4686,7 +4917,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4699,7 +4930,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -4736,7 +4967,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4979,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4992,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LogFile) GetName() string {
@@ -4809,7 +5040,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +5052,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +5065,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -4905,7 +5136,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4917,7 +5148,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4930,7 +5161,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -4965,7 +5196,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5208,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5221,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Software) GetName() string {
@@ -5019,7 +5250,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5262,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5275,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Config) GetName() string {
@@ -5096,7 +5327,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5108,7 +5339,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5121,7 +5352,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5271,7 +5502,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5283,7 +5514,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5296,7 +5527,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -5350,7 +5581,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5593,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5606,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *File) GetOutput() string {
@@ -5441,7 +5672,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5684,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5697,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -5523,7 +5754,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5535,7 +5766,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5548,7 +5779,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Output) GetId() string {
@@ -5637,7 +5868,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5880,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5893,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Commit) GetJob() string {
@@ -5729,7 +5960,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5741,7 +5972,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5754,7 +5985,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -5841,7 +6072,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +6084,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +6097,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -5919,7 +6150,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5931,7 +6162,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5944,7 +6175,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -6003,7 +6234,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6015,7 +6246,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +6259,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddSite) GetName() string {
@@ -6071,7 +6302,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6314,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6327,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -6130,7 +6361,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6142,7 +6373,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6155,7 +6386,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -6176,7 +6407,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +6419,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +6432,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6229,7 +6460,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6241,7 +6472,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6254,7 +6485,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -6287,7 +6518,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6299,7 +6530,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6312,7 +6543,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Retract) GetEntity() string {
@@ -6353,7 +6584,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6365,7 +6596,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6378,7 +6609,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -6398,7 +6629,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6641,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6654,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Names) GetNames() []string {
@@ -6452,7 +6683,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6464,7 +6695,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6477,7 +6708,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SaveUser) GetName() string {
@@ -6562,7 +6793,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6574,7 +6805,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6587,7 +6818,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -6661,7 +6892,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6673,7 +6904,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6686,7 +6917,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -6752,7 +6983,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6764,7 +6995,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6777,7 +7008,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AddToken) GetId() string {
@@ -6869,7 +7100,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6881,7 +7112,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6894,7 +7125,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -6922,7 +7153,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7165,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7178,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -6977,7 +7208,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6989,7 +7220,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7002,7 +7233,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -7046,7 +7277,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7058,7 +7289,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7071,7 +7302,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -7113,7 +7344,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7356,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7369,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7167,7 +7398,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7410,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7423,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7229,7 +7460,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7241,7 +7472,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7254,7 +7485,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -7304,7 +7535,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7316,7 +7547,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7329,7 +7560,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StartSession) GetId() string {
@@ -7406,7 +7637,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7418,7 +7649,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7431,7 +7662,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -7459,7 +7690,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7471,7 +7702,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7484,7 +7715,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -7506,7 +7737,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7518,7 +7749,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7531,7 +7762,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -7566,7 +7797,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7578,7 +7809,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7591,7 +7822,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Notice) GetJob() string {
@@ -7621,7 +7852,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7633,7 +7864,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7646,7 +7877,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -7681,7 +7912,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7924,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7937,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -7737,7 +7968,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7749,7 +7980,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7762,7 +7993,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7813,7 +8044,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7825,7 +8056,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7838,7 +8069,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7880,7 +8111,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7892,7 +8123,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7905,7 +8136,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7937,7 +8168,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8180,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8193,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -8011,7 +8242,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8023,7 +8254,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8036,7 +8267,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PutFirst) GetId() string {
@@ -8066,7 +8297,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8078,7 +8309,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8091,7 +8322,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Value) GetName() string {
@@ -8136,7 +8367,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8148,7 +8379,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8161,7 +8392,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8217,7 +8448,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8229,7 +8460,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8242,7 +8473,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -8366,7 +8597,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8378,7 +8609,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8391,7 +8622,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -8453,7 +8684,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8465,7 +8696,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8478,7 +8709,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8502,7 +8733,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8514,7 +8745,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8527,7 +8758,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8570,7 +8801,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8582,7 +8813,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8595,7 +8826,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *StartRows) GetId() string {
@@ -8631,7 +8862,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8643,7 +8874,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8656,7 +8887,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8691,7 +8922,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8703,7 +8934,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8716,7 +8947,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -8760,7 +8991,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8772,7 +9003,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8785,7 +9016,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -8904,7 +9135,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8916,7 +9147,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8929,7 +9160,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -8958,7 +9189,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8970,7 +9201,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8983,7 +9214,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StageImport) GetJob() string {
@@ -9019,7 +9250,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9031,7 +9262,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9044,7 +9275,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -9082,7 +9313,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9094,7 +9325,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9107,7 +9338,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ImportUser) GetName() string {
@@ -9151,7 +9382,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9163,7 +9394,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9176,7 +9407,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9218,7 +9449,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9230,7 +9461,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9243,7 +9474,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -9278,7 +9509,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9290,7 +9521,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9303,7 +9534,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -9331,7 +9562,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xd1'\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xe3(\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -9432,7 +9663,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"reset_rows\x18\xae\x01 \x01(\v2\x1d.consort.command.v1.ResetRowsH\x00R\tresetRows\x12?\n" +
 	"\n" +
-	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12[\n" +
+	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12O\n" +
+	"\x10count_stored_use\x18\xf0\x01 \x01(\v2\".consort.command.v1.CountStoredUseH\x00R\x0ecountStoredUse\x12?\n" +
+	"\n" +
+	"set_budget\x18\xf1\x01 \x01(\v2\x1d.consort.command.v1.SetBudgetH\x00R\tsetBudget\x12[\n" +
 	"\x14add_application_user\x18\xc8\x01 \x01(\v2&.consort.command.v1.AddApplicationUserH\x00R\x12addApplicationUser\x12B\n" +
 	"\vimport_jobs\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.ImportJobsH\x00R\n" +
 	"importJobs\x12E\n" +
@@ -9734,12 +9968,26 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
 	"\x05Purge\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x92\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xc7\x01\n" +
 	"\vGrantLeases\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12$\n" +
 	"\x0ework_folder_id\x18\x02 \x01(\tR\fworkFolderId\x121\n" +
 	"\x06leases\x18\x03 \x03(\v2\x19.consort.command.v1.LeaseR\x06leases\x12\x16\n" +
-	"\x06resume\x18\x04 \x01(\bR\x06resume\"/\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\x123\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\"\x88\x01\n" +
+	"\x06Energy\x12$\n" +
+	"\x0ewatts_per_core\x18\x01 \x01(\x01R\fwattsPerCore\x12\"\n" +
+	"\rwatts_per_gpu\x18\x02 \x01(\x01R\vwattsPerGpu\x12\x10\n" +
+	"\x03pue\x18\x03 \x01(\x01R\x03pue\x12\"\n" +
+	"\rgrams_per_kwh\x18\x04 \x01(\x01R\vgramsPerKwh\"\x10\n" +
+	"\x0eCountStoredUse\"\x94\x01\n" +
+	"\tSetBudget\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x05R\x05after\x12\x16\n" +
+	"\x06before\x18\x04 \x01(\x05R\x06before\x12\x17\n" +
+	"\acore_ms\x18\x05 \x01(\x03R\x06coreMs\x12\x16\n" +
+	"\x06remove\x18\x06 \x01(\bR\x06remove\"/\n" +
 	"\x05Lease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"u\n" +
@@ -10192,7 +10440,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -10239,71 +10487,74 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ArchiveJobs)(nil),             // 42: consort.command.v1.ArchiveJobs
 	(*Purge)(nil),                   // 43: consort.command.v1.Purge
 	(*GrantLeases)(nil),             // 44: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 45: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 46: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 47: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 48: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 49: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 50: consort.command.v1.Fragment
-	(*Software)(nil),                // 51: consort.command.v1.Software
-	(*Config)(nil),                  // 52: consort.command.v1.Config
-	(*Facts)(nil),                   // 53: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 54: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 55: consort.command.v1.File
-	(*StageManifest)(nil),           // 56: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 57: consort.command.v1.Output
-	(*Commit)(nil),                  // 58: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 59: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 60: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 61: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 62: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 63: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 64: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 65: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 66: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 67: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 68: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 69: consort.command.v1.Names
-	(*SaveUser)(nil),                // 70: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 71: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 72: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 73: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 74: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 75: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 76: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 77: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 78: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 79: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 80: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 81: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 82: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 83: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 84: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 85: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 86: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 87: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 88: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 89: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 90: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 91: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 92: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 93: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 94: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 95: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 96: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 97: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 98: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 99: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 100: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 101: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 102: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 103: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 104: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 105: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 106: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 107: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 108: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 109: consort.command.v1.RowOfSweep.Source
+	(*Energy)(nil),                  // 45: consort.command.v1.Energy
+	(*CountStoredUse)(nil),          // 46: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),               // 47: consort.command.v1.SetBudget
+	(*Lease)(nil),                   // 48: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 49: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 50: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 51: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 52: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 53: consort.command.v1.Fragment
+	(*Software)(nil),                // 54: consort.command.v1.Software
+	(*Config)(nil),                  // 55: consort.command.v1.Config
+	(*Facts)(nil),                   // 56: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 57: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 58: consort.command.v1.File
+	(*StageManifest)(nil),           // 59: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 60: consort.command.v1.Output
+	(*Commit)(nil),                  // 61: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 62: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 63: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 64: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 65: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 66: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 67: consort.command.v1.RevokeSite
+	(*ForgetContent)(nil),           // 68: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 69: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 70: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 71: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 72: consort.command.v1.Names
+	(*SaveUser)(nil),                // 73: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 74: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 75: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 76: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 77: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 78: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 79: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 80: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 81: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 82: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 83: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 84: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 85: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 86: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 87: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 88: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 89: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 90: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 91: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 92: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 93: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 94: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 95: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 96: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 97: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 98: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 99: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 100: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 101: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 102: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 103: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 104: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 105: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 106: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 107: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 108: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 109: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 110: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 111: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 112: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -10326,128 +10577,131 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	42,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
 	43,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
 	44,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	54,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	56,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	58,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	59,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	61,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	46,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	62,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	63,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	64,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	65,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	66,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	57,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	59,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	61,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	62,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	64,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	49,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	65,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	66,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	67,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	68,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	69,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	33,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	67,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	68,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	70,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	71,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	72,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	73,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	75,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	76,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	80,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	81,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	82,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	79,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	88,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	89,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	90,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	77,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	78,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	83,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	84,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	86,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	87,  // 52: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	91,  // 53: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	92,  // 54: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	70,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	71,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	73,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	74,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	75,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	76,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	78,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	79,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	83,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	84,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	85,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	82,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	91,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	92,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	93,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	80,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	81,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	86,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	87,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	89,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	90,  // 52: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	94,  // 53: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	95,  // 54: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	26,  // 55: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	23,  // 56: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	24,  // 57: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	25,  // 58: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
 	30,  // 59: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	31,  // 60: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	94,  // 61: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	95,  // 62: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	96,  // 63: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	97,  // 64: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	98,  // 65: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	99,  // 66: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	74,  // 67: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	101, // 68: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	104, // 69: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	106, // 70: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	18,  // 71: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	0,   // 72: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	105, // 73: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 74: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 75: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 76: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 77: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 78: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 79: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 80: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 81: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 82: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 83: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	55,  // 84: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 85: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 86: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 87: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 88: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	36,  // 89: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	100, // 90: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 91: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 92: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 93: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 94: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	45,  // 95: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	47,  // 96: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	48,  // 97: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	49,  // 98: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	51,  // 99: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	52,  // 100: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	53,  // 101: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	55,  // 102: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	60,  // 103: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	53,  // 104: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	50,  // 105: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	53,  // 106: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	50,  // 107: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	60,  // 108: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	57,  // 109: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	93,  // 110: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	53,  // 111: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	50,  // 112: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	60,  // 113: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	69,  // 114: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	69,  // 115: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 116: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	85,  // 117: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 118: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 119: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	55,  // 120: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	55,  // 121: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 122: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	88,  // 123: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	108, // 124: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	37,  // 125: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	109, // 126: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	102, // 127: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	37,  // 128: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	48,  // 129: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	57,  // 130: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	103, // 131: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	55,  // 132: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	103, // 133: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 134: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	107, // 135: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	73,  // 136: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	137, // [137:137] is the sub-list for method output_type
-	137, // [137:137] is the sub-list for method input_type
-	137, // [137:137] is the sub-list for extension type_name
-	137, // [137:137] is the sub-list for extension extendee
-	0,   // [0:137] is the sub-list for field type_name
+	97,  // 61: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	98,  // 62: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	99,  // 63: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	100, // 64: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	101, // 65: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	102, // 66: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	46,  // 67: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	47,  // 68: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	77,  // 69: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	104, // 70: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	107, // 71: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	109, // 72: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 73: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	0,   // 74: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	108, // 75: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 76: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 77: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 78: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 79: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 80: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 81: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 82: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 83: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 84: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 85: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	58,  // 86: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 87: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 88: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 89: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 90: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	36,  // 91: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	103, // 92: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 93: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 94: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 95: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 96: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	48,  // 97: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	45,  // 98: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	50,  // 99: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	51,  // 100: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	52,  // 101: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	54,  // 102: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	55,  // 103: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	56,  // 104: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 105: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	63,  // 106: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	56,  // 107: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	53,  // 108: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	56,  // 109: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 110: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 111: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	60,  // 112: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	96,  // 113: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	56,  // 114: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 115: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 116: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	72,  // 117: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	72,  // 118: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 119: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	88,  // 120: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 121: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 122: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	58,  // 123: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	58,  // 124: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 125: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	91,  // 126: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	111, // 127: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	37,  // 128: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	112, // 129: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	105, // 130: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	37,  // 131: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	51,  // 132: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	60,  // 133: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	106, // 134: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	58,  // 135: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	106, // 136: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 137: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	110, // 138: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	76,  // 139: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	140, // [140:140] is the sub-list for method output_type
+	140, // [140:140] is the sub-list for method input_type
+	140, // [140:140] is the sub-list for extension type_name
+	140, // [140:140] is the sub-list for extension extendee
+	0,   // [0:140] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -10523,6 +10777,8 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_PassSweep)(nil),
 		(*Command_ResetRows)(nil),
 		(*Command_StartRows)(nil),
+		(*Command_CountStoredUse)(nil),
+		(*Command_SetBudget)(nil),
 		(*Command_AddApplicationUser)(nil),
 		(*Command_ImportJobs)(nil),
 		(*Command_StageImport)(nil),
@@ -10530,18 +10786,18 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_Remove)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[46].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[63].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[65].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[88].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[89].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[49].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[66].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[68].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[91].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[92].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   103,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

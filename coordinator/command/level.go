@@ -37,7 +37,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil:
+	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil, c.usesSums():
 		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":
 		return LevelImports
@@ -66,6 +66,11 @@ func (c *Command) usesPortals() bool {
 	return c.GetAddApplicationUser() != nil || len(c.GetAddToken().GetCodes()) > 0 ||
 		session.GetMethod() == LoginByPortal || session.GetOrigin() != "" || len(session.GetCodes()) > 0 ||
 		c.GetRecordLogin().GetMethod() == LoginByPortal
+}
+
+// usesSums reports whether a command is about the sums of use, budgets or energy.
+func (c *Command) usesSums() bool {
+	return c.GetCountStoredUse() != nil || c.GetSetBudget() != nil || c.GetGrantLeases().GetEnergy() != nil
 }
 
 // usesSweeps reports whether a command is about a sweep, or creates a job in a way that came with sweeps.

@@ -32,6 +32,7 @@ type Site struct {
 	siteapi.Enrolment
 	// Clock sets the times in the site's tokens.
 	Clock   func() time.Time
+	Energy  *siteapi.Energy // for its polls
 	boot    string
 	journal []siteapi.AttemptInfo // the attempts of TakeLease, until the coordinator asks to forget them
 	number  uint64                // of the last fragment that was signed
@@ -139,6 +140,7 @@ func (s *Site) PollRequest(slots, wait int, at ...siteapi.AttemptInfo) siteapi.P
 		WorkFolderID: "work", Free: room, Total: room,
 		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
 		Accepts:      []siteapi.AcceptRule{{}}, URLs: []string{"https://archive.example/"}, Attempts: at, Wait: wait,
+		Energy: s.Energy,
 	}
 }
 

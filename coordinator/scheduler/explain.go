@@ -43,8 +43,8 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		return ""
 	}
 
-	if s.cfg.State.Accounts().User(j.Owner).GetDisabled() {
-		return ownerDisabled
+	if why := s.whyStopped(j.Owner); why != "" {
+		return why
 	}
 	now := s.cfg.Now()
 	if j.NotBeforeUs > now.UnixMicro() {

@@ -23,6 +23,7 @@ const (
 	RuleProblem   Rule = "problem"    // the site takes no jobs, and says why
 	RuleDrain     Rule = "drain"      // the site takes no new jobs
 	RuleUser      Rule = "user"       // the coordinators do not let the owner use the site
+	RuleBudget    Rule = "budget"     // the owner's group has used up its budget for the site
 	RuleGrant     Rule = "grant"      // the site may not read the draft or restricted code
 	RuleNotWanted Rule = "not-wanted" // the user wants other sites
 	RuleAvoided   Rule = "avoided"    // the user avoids the site
@@ -88,7 +89,7 @@ func seconds(n int64) string { return config.Duration(time.Duration(n) * time.Se
 func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
-	case RuleProblem:
+	case RuleProblem, RuleBudget:
 		return command.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it takes no new jobs at the moment"

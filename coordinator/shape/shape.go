@@ -28,6 +28,8 @@ type Site struct {
 	Poll *siteapi.PollRequest // the newest one; its tags are not names of other sites
 	// MayUse reports whether an owner may use the site. Nil: everybody may. It needs Rules.SeparateOwners.
 	MayUse func(owner string) bool
+	// OverBudget returns which budget for this site an owner has used up, or "". It may be nil, and is like MayUse.
+	OverBudget func(owner string) string
 	// MayRead reports whether the site may read a version of a definition. Nil: it may read all.
 	MayRead func(name, version string) bool
 }
@@ -115,6 +117,8 @@ func (s *Shape) check(site *Site) Reason {
 		return Reason{Rule: RuleNotWanted, what: s.wanted}
 	case site.MayRead != nil && !site.MayRead(s.Code().Definition, s.Code().Version):
 		return Reason{Rule: RuleGrant, code: s.code, what: site.Name}
+	case site.OverBudget != nil && site.OverBudget(s.owner) != "":
+		return Reason{Rule: RuleBudget, what: site.OverBudget(s.owner)}
 	case p.Problem != "":
 		return Reason{Rule: RuleProblem, what: p.Problem}
 	case p.Drain:

@@ -174,6 +174,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.grantSites(body.GrantSites)
 	case *command.Command_Migrate:
 		return t.migrate(body.Migrate)
+	case *command.Command_CountStoredUse:
+		return t.countStoredUse()
+	case *command.Command_SetBudget:
+		return t.setBudget(body.SetBudget)
 	case *command.Command_CreateJob:
 		return t.createJob(body.CreateJob, nil)
 	case *command.Command_UpdateJob:

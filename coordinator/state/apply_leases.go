@@ -27,6 +27,10 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 	if refusal != nil {
 		return refusal
 	}
+	if !proto.Equal(s.Energy, c.Energy) {
+		s.Energy = c.Energy
+		t.put(keySite(s.Name), s)
+	}
 
 	r, closed := new(command.Result), map[string]bool{}
 	for _, l := range c.Leases {
@@ -76,7 +80,7 @@ func (t *tx) openAttempt(j *Job, l *command.Lease, c *command.GrantLeases) bool 
 	before, after := j, proto.CloneOf(j)
 	after.Epoch, after.AttemptOpen, after.Site, after.Reason, after.NotBeforeUs = l.Epoch, true, c.Site, "", 0
 	a := &Attempt{Job: j.Id, Epoch: l.Epoch, Site: c.Site, WorkFolderId: c.WorkFolderId, State: AttemptLeased,
-		QueuedUs: j.QueuedUs, LeasedUs: t.now}
+		QueuedUs: j.QueuedUs, LeasedUs: t.now, Energy: c.Energy}
 
 	const keys = 200 // bytes
 	if t.size+proto.Size(after)+proto.Size(a)+keys > maxBytes {

@@ -29,6 +29,7 @@ var dumped = map[byte]proto.Message{
 	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil), tagNodes: (*Nodes)(nil),
 	tagFragment: (*FragmentRecord)(nil), tagOccurrence: (*OccurrenceRecord)(nil), tagRetraction: (*Retraction)(nil),
 	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil), tagBackup: (*LastBackup)(nil),
+	tagSums: (*YearOfUse)(nil), tagUncounted: (*UncountedUse)(nil),
 	tagFormerJob: (*FormerJob)(nil), tagFormerFile: (*FormerFile)(nil),
 }
 

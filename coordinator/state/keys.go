@@ -131,6 +131,10 @@ const (
 	tagFollower = '+' // + id:source kind id                                 by Job.awaits; the kinds are in chains.go
 	tagGathered = ',' // , id u32:part                                       GatheredPart
 
+	// Sums of use; from level 9.
+	tagSums      = ':' // : table u32:year text...                           YearOfUse; the tables are in sums.go
+	tagUncounted = ';' // ;                                                  UncountedUse
+
 	// Imported jobs; from level 8.
 	tagFormerJob      = '<' // < text:former id                              FormerJob
 	tagFormerFile     = '=' // = text:former id                              FormerFile

@@ -34,6 +34,8 @@ func TestKeys(t *testing.T) {
 		{"ended jobs", keyEnded("al", "ERROR"), "33616c00014552524f520001"},
 		{"follower", followerKeys(&Job{Id: id, Waiting: true, Awaits: []string{id}})[0], "2b" + idHex + "77" + idHex},
 		{"gathered", prefixGathered(id).u32(258), "2c" + idHex + "00000102"},
+		{"sums", sumsOfGroupsAtSite.key(2026, Names{"al", "radio", "fold", "obs"}), "3a65000007ea726164696f00016f62730001"},
+		{"uncounted use", keyUncounted(), "3b"},
 		{"spec", keySpec(id), "73" + idHex},
 		{"attempt", keyAttempt(id, 1), "61" + idHex + one},
 		{"results", keyResults(id), "72" + idHex},

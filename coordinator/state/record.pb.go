@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -1476,19 +1476,21 @@ type Attempt struct {
 	WorkFolderId string                 `protobuf:"bytes,4,opt,name=work_folder_id,json=workFolderId,proto3" json:"work_folder_id,omitempty"` // of the site, at the time of the lease
 	State        string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                     // open: leased staging submitted running suspended uploading
 	// ended: committed failed lost cancelled returned
-	Cancelling    bool           `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
-	LeasedUs      int64          `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
-	RunningUs     int64          `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
-	ClosedUs      int64          `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
-	Facts         *command.Facts `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
-	Class         string         `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
-	Message       string         `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Parts         int32          `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
-	Fragment      uint64         `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
-	MayResume     bool           `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
-	QueuedUs      int64          `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
-	ClockUs       int64          `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
-	CoreSeconds   int64          `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
+	Cancelling    bool            `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
+	LeasedUs      int64           `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
+	RunningUs     int64           `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
+	ClosedUs      int64           `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
+	Facts         *command.Facts  `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
+	Class         string          `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
+	Message       string          `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Parts         int32           `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
+	Fragment      uint64          `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
+	MayResume     bool            `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
+	QueuedUs      int64           `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
+	ClockUs       int64           `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
+	CoreSeconds   int64           `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
+	Counted       *CountedUse     `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                            // these from level 9
+	Energy        *command.Energy `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                              // of the site, at the time of the lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,6 +1651,320 @@ func (x *Attempt) GetCoreSeconds() int64 {
 	return 0
 }
 
+func (x *Attempt) GetCounted() *CountedUse {
+	if x != nil {
+		return x.Counted
+	}
+	return nil
+}
+
+func (x *Attempt) GetEnergy() *command.Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
+// CountedUse is what an attempt has added to the sums of use. It is subtracted if the attempt is counted again.
+type CountedUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	EndedUs       int64                  `protobuf:"varint,2,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	WallMs        int64                  `protobuf:"varint,3,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	Cores         int64                  `protobuf:"varint,4,opt,name=cores,proto3" json:"cores,omitempty"`
+	Gpus          int64                  `protobuf:"varint,5,opt,name=gpus,proto3" json:"gpus,omitempty"`
+	CpuMs         int64                  `protobuf:"varint,6,opt,name=cpu_ms,json=cpuMs,proto3" json:"cpu_ms,omitempty"` // 0: not measured
+	First         bool                   `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`              // no earlier attempt of the job ran
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountedUse) Reset() {
+	*x = CountedUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountedUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountedUse) ProtoMessage() {}
+
+func (x *CountedUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountedUse.ProtoReflect.Descriptor instead.
+func (*CountedUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CountedUse) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *CountedUse) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetCores() int64 {
+	if x != nil {
+		return x.Cores
+	}
+	return 0
+}
+
+func (x *CountedUse) GetGpus() int64 {
+	if x != nil {
+		return x.Gpus
+	}
+	return 0
+}
+
+func (x *CountedUse) GetCpuMs() int64 {
+	if x != nil {
+		return x.CpuMs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
+// YearOfUse has the sums of one year for some names; see sums.go. Names that its table does not have are empty.
+type YearOfUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Code          string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
+	Site          string                 `protobuf:"bytes,4,opt,name=site,proto3" json:"site,omitempty"`
+	Year          int32                  `protobuf:"varint,5,opt,name=year,proto3" json:"year,omitempty"`
+	Months        []int64                `protobuf:"varint,6,rep,packed,name=months,proto3" json:"months,omitempty"` // for each month with use: its number from 0 to 11, then the numbers of a Sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *YearOfUse) Reset() {
+	*x = YearOfUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *YearOfUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*YearOfUse) ProtoMessage() {}
+
+func (x *YearOfUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use YearOfUse.ProtoReflect.Descriptor instead.
+func (*YearOfUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *YearOfUse) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetYear() int32 {
+	if x != nil {
+		return x.Year
+	}
+	return 0
+}
+
+func (x *YearOfUse) GetMonths() []int64 {
+	if x != nil {
+		return x.Months
+	}
+	return nil
+}
+
+// UncountedUse exists until the attempts from before level 9 are counted.
+type UncountedUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NextKey       []byte                 `protobuf:"bytes,1,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UncountedUse) Reset() {
+	*x = UncountedUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UncountedUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UncountedUse) ProtoMessage() {}
+
+func (x *UncountedUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UncountedUse.ProtoReflect.Descriptor instead.
+func (*UncountedUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UncountedUse) GetNextKey() []byte {
+	if x != nil {
+		return x.NextKey
+	}
+	return nil
+}
+
+// Budget limits the core time of a group. The first fields are those of command.SetBudget.
+type Budget struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	After         int32                  `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	Before        int32                  `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`
+	CoreMs        int64                  `protobuf:"varint,4,opt,name=core_ms,json=coreMs,proto3" json:"core_ms,omitempty"`
+	UsedUp        bool                   `protobuf:"varint,5,opt,name=used_up,json=usedUp,proto3" json:"used_up,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Budget) Reset() {
+	*x = Budget{}
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Budget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Budget) ProtoMessage() {}
+
+func (x *Budget) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Budget.ProtoReflect.Descriptor instead.
+func (*Budget) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Budget) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *Budget) GetAfter() int32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Budget) GetBefore() int32 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *Budget) GetCoreMs() int64 {
+	if x != nil {
+		return x.CoreMs
+	}
+	return 0
+}
+
+func (x *Budget) GetUsedUp() bool {
+	if x != nil {
+		return x.UsedUp
+	}
+	return false
+}
+
 type ManifestPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         []*command.File        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
@@ -1658,7 +1974,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1986,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1999,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -1707,7 +2023,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +2035,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +2048,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -1799,7 +2115,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +2127,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +2140,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Definition) GetName() string {
@@ -1937,7 +2253,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2265,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2278,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -1996,7 +2312,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2324,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2337,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -2041,7 +2357,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2369,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2382,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -2089,7 +2405,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2417,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2430,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -2156,7 +2472,7 @@ type LastBackup struct {
 
 func (x *LastBackup) Reset() {
 	*x = LastBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2484,7 @@ func (x *LastBackup) String() string {
 func (*LastBackup) ProtoMessage() {}
 
 func (x *LastBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2497,7 @@ func (x *LastBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
 func (*LastBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LastBackup) GetTimeUs() int64 {
@@ -2211,6 +2527,7 @@ type Site struct {
 	RevokedUs      int64                  `protobuf:"varint,9,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"`
 	LastFragment   uint64                 `protobuf:"varint,10,opt,name=last_fragment,json=lastFragment,proto3" json:"last_fragment,omitempty"`   // greatest number of a stored fragment
 	FormerKeys     [][]byte               `protobuf:"bytes,11,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`          // earlier public keys: older fragments are signed with them
+	Energy         *command.Energy        `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                                   // at its last lease; from level 9
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
 	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
@@ -2220,7 +2537,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2549,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2562,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Site) GetName() string {
@@ -2325,6 +2642,13 @@ func (x *Site) GetFormerKeys() [][]byte {
 	return nil
 }
 
+func (x *Site) GetEnergy() *command.Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
 func (x *Site) GetClosedUs() int64 {
 	if x != nil {
 		return x.ClosedUs
@@ -2360,7 +2684,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2696,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2709,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -2434,7 +2758,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2770,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2783,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2494,7 +2818,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2830,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2843,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2548,7 +2872,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2560,7 +2884,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2573,7 +2897,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2610,7 +2934,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2622,7 +2946,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2635,7 +2959,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -2689,7 +3013,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +3025,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +3038,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -2783,7 +3107,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +3119,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +3132,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2894,7 +3218,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +3230,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +3243,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *User) GetName() string {
@@ -3066,7 +3390,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3402,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3415,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3118,13 +3442,14 @@ type Group struct {
 	Share            int32                  `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`                                                 // of the federation's cores, relative to other groups; 0: 1
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
+	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 9
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3461,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3474,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Group) GetName() string {
@@ -3208,6 +3533,13 @@ func (x *Group) GetApplicationUsers() int32 {
 	return 0
 }
 
+func (x *Group) GetBudgets() []*Budget {
+	if x != nil {
+		return x.Budgets
+	}
+	return nil
+}
+
 // Token lets its holder act for a user.
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3230,7 +3562,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3574,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3587,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Token) GetId() string {
@@ -3361,7 +3693,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3705,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3718,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Session) GetMethod() string {
@@ -3424,7 +3756,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3768,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3781,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -3502,7 +3834,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3846,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3859,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -3590,7 +3922,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3934,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3947,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -3694,7 +4026,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3706,7 +4038,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3719,7 +4051,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -3757,7 +4089,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +4101,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +4114,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Link) GetId() string {
@@ -3832,7 +4164,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +4176,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +4189,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3919,7 +4251,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4263,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4276,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Sweep) GetId() string {
@@ -4165,7 +4497,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4509,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4522,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -4248,7 +4580,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4592,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4605,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -4322,7 +4654,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4666,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4679,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -4564,7 +4896,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x8d\x04\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xfb\x04\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4587,8 +4919,34 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"may_resume\x18\x10 \x01(\bR\tmayResume\x12\x1b\n" +
 	"\tqueued_us\x18\x11 \x01(\x03R\bqueuedUs\x12\x19\n" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
-	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSecondsJ\x04\b\n" +
-	"\x10\v\">\n" +
+	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x127\n" +
+	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
+	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energyJ\x04\b\n" +
+	"\x10\v\"\xad\x01\n" +
+	"\n" +
+	"CountedUse\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x19\n" +
+	"\bended_us\x18\x02 \x01(\x03R\aendedUs\x12\x17\n" +
+	"\awall_ms\x18\x03 \x01(\x03R\x06wallMs\x12\x14\n" +
+	"\x05cores\x18\x04 \x01(\x03R\x05cores\x12\x12\n" +
+	"\x04gpus\x18\x05 \x01(\x03R\x04gpus\x12\x15\n" +
+	"\x06cpu_ms\x18\x06 \x01(\x03R\x05cpuMs\x12\x14\n" +
+	"\x05first\x18\a \x01(\bR\x05first\"\x89\x01\n" +
+	"\tYearOfUse\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\x12\x12\n" +
+	"\x04site\x18\x04 \x01(\tR\x04site\x12\x12\n" +
+	"\x04year\x18\x05 \x01(\x05R\x04year\x12\x16\n" +
+	"\x06months\x18\x06 \x03(\x03R\x06months\")\n" +
+	"\fUncountedUse\x12\x19\n" +
+	"\bnext_key\x18\x01 \x01(\fR\anextKey\"|\n" +
+	"\x06Budget\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x05R\x05after\x12\x16\n" +
+	"\x06before\x18\x03 \x01(\x05R\x06before\x12\x17\n" +
+	"\acore_ms\x18\x04 \x01(\x03R\x06coreMs\x12\x17\n" +
+	"\aused_up\x18\x05 \x01(\bR\x06usedUp\">\n" +
 	"\fManifestPart\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd7\x01\n" +
 	"\aResults\x12\x14\n" +
@@ -4639,7 +4997,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xca\x03\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xff\x03\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -4656,7 +5014,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rlast_fragment\x18\n" +
 	" \x01(\x04R\flastFragment\x12\x1f\n" +
 	"\vformer_keys\x18\v \x03(\fR\n" +
-	"formerKeys\x12\x1b\n" +
+	"formerKeys\x123\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\x1b\n" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
 	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
 	"\n" +
@@ -4740,7 +5099,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xef\x01\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xa4\x02\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -4750,7 +5109,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"created_us\x18\x04 \x01(\x03R\tcreatedUs\x12\x14\n" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
-	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\"\xf6\x02\n" +
+	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\x123\n" +
+	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4893,7 +5253,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -4911,103 +5271,112 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*GatheredPart)(nil),                    // 13: consort.state.v1.GatheredPart
 	(*External)(nil),                        // 14: consort.state.v1.External
 	(*Attempt)(nil),                         // 15: consort.state.v1.Attempt
-	(*ManifestPart)(nil),                    // 16: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 17: consort.state.v1.Results
-	(*Definition)(nil),                      // 18: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 19: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 20: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 21: consort.state.v1.OwnedInput
-	(*Migration)(nil),                       // 22: consort.state.v1.Migration
-	(*LastBackup)(nil),                      // 23: consort.state.v1.LastBackup
-	(*Site)(nil),                            // 24: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 25: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 26: consort.state.v1.Content
-	(*Folder)(nil),                          // 27: consort.state.v1.Folder
-	(*Request)(nil),                         // 28: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 29: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 30: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 31: consort.state.v1.Retraction
-	(*User)(nil),                            // 32: consort.state.v1.User
-	(*Invitation)(nil),                      // 33: consort.state.v1.Invitation
-	(*Group)(nil),                           // 34: consort.state.v1.Group
-	(*Token)(nil),                           // 35: consort.state.v1.Token
-	(*Session)(nil),                         // 36: consort.state.v1.Session
-	(*Access)(nil),                          // 37: consort.state.v1.Access
-	(*Usage)(nil),                           // 38: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 39: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 40: consort.state.v1.Sharing
-	(*Link)(nil),                            // 41: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 42: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 43: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 44: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 45: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 46: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 47: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 48: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 49: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 50: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 51: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 52: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 53: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 54: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 55: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 56: consort.command.v1.Facts
-	(*command.File)(nil),                    // 57: consort.command.v1.File
-	(*command.Output)(nil),                  // 58: consort.command.v1.Output
-	(*command.Value)(nil),                   // 59: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 60: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 61: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 62: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 63: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 64: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 65: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 66: consort.command.v1.ShareJob
+	(*CountedUse)(nil),                      // 16: consort.state.v1.CountedUse
+	(*YearOfUse)(nil),                       // 17: consort.state.v1.YearOfUse
+	(*UncountedUse)(nil),                    // 18: consort.state.v1.UncountedUse
+	(*Budget)(nil),                          // 19: consort.state.v1.Budget
+	(*ManifestPart)(nil),                    // 20: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 21: consort.state.v1.Results
+	(*Definition)(nil),                      // 22: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 23: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 24: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 25: consort.state.v1.OwnedInput
+	(*Migration)(nil),                       // 26: consort.state.v1.Migration
+	(*LastBackup)(nil),                      // 27: consort.state.v1.LastBackup
+	(*Site)(nil),                            // 28: consort.state.v1.Site
+	(*ClosedDefinition)(nil),                // 29: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 30: consort.state.v1.Content
+	(*Folder)(nil),                          // 31: consort.state.v1.Folder
+	(*Request)(nil),                         // 32: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 33: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 34: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 35: consort.state.v1.Retraction
+	(*User)(nil),                            // 36: consort.state.v1.User
+	(*Invitation)(nil),                      // 37: consort.state.v1.Invitation
+	(*Group)(nil),                           // 38: consort.state.v1.Group
+	(*Token)(nil),                           // 39: consort.state.v1.Token
+	(*Session)(nil),                         // 40: consort.state.v1.Session
+	(*Access)(nil),                          // 41: consort.state.v1.Access
+	(*Usage)(nil),                           // 42: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 43: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 44: consort.state.v1.Sharing
+	(*Link)(nil),                            // 45: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 46: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 47: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 48: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 49: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 50: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 51: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 52: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 53: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 54: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 55: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 56: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 57: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 58: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 59: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 60: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 61: consort.command.v1.Energy
+	(*command.File)(nil),                    // 62: consort.command.v1.File
+	(*command.Output)(nil),                  // 63: consort.command.v1.Output
+	(*command.Value)(nil),                   // 64: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 65: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 66: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Result)(nil),                  // 67: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 68: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 69: consort.command.v1.FormerUser
+	(command.SetAccess_Kind)(0),             // 70: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 71: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	47, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	48, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	51, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	52, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	49, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	53, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	40, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	44, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	50, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	51, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	50, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	52, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	53, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	54, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	55, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	54, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	56, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	57, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	54, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	50, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	55, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	50, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	56, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	57, // 18: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	58, // 19: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	59, // 20: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	60, // 21: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	51, // 22: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	61, // 23: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 24: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	62, // 25: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	63, // 26: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 27: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	31, // 28: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	33, // 29: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	64, // 30: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	36, // 31: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	65, // 32: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	41, // 33: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	57, // 34: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	44, // 35: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	45, // 36: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	40, // 37: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	66, // 38: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	58, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	54, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	59, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	54, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	60, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	61, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	62, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	63, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	64, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	65, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	55, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	66, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	61, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	67, // 28: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	68, // 29: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 30: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	35, // 31: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	37, // 32: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	69, // 33: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	19, // 34: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	40, // 35: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	70, // 36: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	45, // 37: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	62, // 38: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	48, // 39: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	49, // 40: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	44, // 41: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	71, // 42: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -5015,14 +5384,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[41].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[45].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   45,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

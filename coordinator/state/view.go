@@ -48,6 +48,9 @@ func (s *Store) View(fn func(*View) error) error {
 // Applied returns the index of the last entry that this view contains.
 func (v *View) Applied() uint64 { return v.meta.AppliedIndex }
 
+// Level returns the feature level of the cluster.
+func (v *View) Level() uint32 { return levelOf(v.meta) }
+
 // LastTimeUs returns the time of the last command that this view contains, in microseconds.
 func (v *View) LastTimeUs() int64 { return v.meta.LastTimeUs }
 

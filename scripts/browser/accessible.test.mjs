@@ -21,7 +21,7 @@ async function makeJobs() {
   const pages = {
     "codes": "/", "form": "/codes/periodogram", "form with an error": "/codes/periodogram?oversampling=200",
     "form, again": `/codes/periodogram?from=${completed.id}&max_period=50`,
-    "account": "/account", "jobs": "/jobs", "no job": "/jobs?search=nothing",
+    "account": "/account", "usage": "/usage?by=site", "jobs": "/jobs", "no job": "/jobs?search=nothing",
     "confirm": `/jobs/confirm?do=delete&job=${completed.id}&job=${failed.id}`,
     "completed": completed.path, "failed": failed.path, "running": running.path, "waiting": waiting.path,
     "filters": "/jobs?param=fail=true", "publish": "/publish", "admin": "/admin", "version": "/publish/probe",

@@ -57,6 +57,8 @@ type PollRequest struct {
 	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.
 	Software map[string]string `json:"software,omitempty"`
+	// Energy has the factors of the site's policy. Without them, the energy of its jobs is unknown.
+	Energy *Energy `json:"energy,omitempty"`
 	// Images says where the software of the site's policy is. A site without containers leaves it out.
 	Images Images `json:"images,omitempty"`
 

@@ -27,6 +27,7 @@ func TestEveryRoute(t *testing.T) {
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useAccounts()
+	operator.useSums(job)
 	operator.useImports()
 	operator.useCluster()
 
@@ -93,6 +94,16 @@ func (c *contract) useProvenance(first userapi.Job) {
 		c.call(200, "GET /jobs/"+second+"/provenance?format="+format, "")
 	}
 	c.call(200, "GET /jobs/"+second, "")
+}
+
+func (c *contract) useSums(job userapi.Job) {
+	c.call(204, "PUT /groups/users/budget", `{"after":"2020-01","before":"2021-01","coreHours":10}`)
+	for _, path := range []string{
+		"/usage/sums?by=month,user,group,code,site", "/usage/csv?by=site", "/budgets", "/provenance/footprint?id=job:" + job.ID,
+	} {
+		c.call(200, "GET "+path, "")
+	}
+	c.call(204, "DELETE /groups/users/budget?after=2020-01&before=2021-01", "")
 }
 
 func (c *contract) useSweeps() {

@@ -28,6 +28,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 )
 
@@ -47,6 +48,7 @@ type Config struct {
 	Provenance  *provenance.Service
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
+	Usage       *usage.Service
 	Imports     *imports.Service
 	Notices     *notify.Service
 	Nodes       *cluster.Service

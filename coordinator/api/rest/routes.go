@@ -23,6 +23,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Definitions", Routes: h.definitionRoutes()},
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},
+		{Title: "Use and budgets", Routes: h.sumRoutes()},
 		{Title: "Sites", Routes: h.siteRoutes()},
 		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
 		{Title: "Backups", Routes: h.backupRoutes()},

@@ -48,7 +48,7 @@ func (q *Queue) SetSite(s shape.Site) {
 // addRules makes kinds distinguish what the rules of a site look at. It reports whether this changes kinds.
 func (q *Queue) addRules(s *shape.Site) (changed bool) {
 	changed = q.rules.Add(s.Poll)
-	if s.MayUse != nil {
+	if s.MayUse != nil || s.OverBudget != nil {
 		changed = q.rules.SeparateOwners() || changed
 	}
 	return changed
