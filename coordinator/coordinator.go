@@ -40,6 +40,7 @@ import (
 	"consort/coordinator/replica"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
@@ -99,6 +100,7 @@ type Server struct {
 	chains      jobs.Chains
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
+	tester      *sitetests.Tester
 	Provenance  *provenance.Service // exported for its tests
 	leading     leaderWork
 
@@ -277,6 +279,7 @@ func (s *Server) buildServices(context.Context) error {
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
 		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(),
+		Announcement: func() string { return s.sites.Announcement().GetText() },
 	})
 	return err
 }
@@ -317,8 +320,13 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 	s.scheduler = scheduler.New(scheduler.Config{
 		State: s.state, Leases: s.attempts, Files: s.files, Definitions: s.definitions, Presence: s.presence, Guard: guard,
 		Hub: s.hub, Changes: &s.changes, Logger: s.cfg.Logger.With("part", "scheduler"), Now: s.log.now, MaybeRestored: s.maybeRestored,
+		Sites: s.sites,
 	})
 	s.scheduler.Share(s.replica)
+	s.tester = sitetests.New(sitetests.Config{
+		Log: s.log, State: s.state, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
+		Hub: s.hub, Logger: s.cfg.Logger.With("part", "tests"), Now: s.log.now,
+	})
 	s.housekeeper = housekeeping.New(housekeeping.Config{
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,

@@ -114,6 +114,13 @@ var changes = map[route][]string{
 	{"POST", "/sweeps/:name/keep"}:   {"until=2030-01-01"},
 	{"POST", "/sweeps/:name/share"}:  {"user=bob"},
 
+	{"PUT", "/api/v1/sites/:name/downtime"}:    {`{"end":"2100-01-01T00:00:00Z","reason":"stolen"}`},
+	{"DELETE", "/api/v1/sites/:name/downtime"}: {""},
+	{"POST", "/api/v1/sites/:name/tests"}:      {""},
+	{"PUT", "/api/v1/announcement"}:            {`{"text":"stolen"}`},
+	{"POST", "/site/:site"}:                    {"do=plan&end=2100-01-01&reason=stolen", "do=drain", "do=test"},
+	{"POST", "/announcement"}:                  {"text=stolen"},
+
 	{"POST", "/publish/:code/sites"}:                    {"grant=paris"},
 	{"POST", "/publish/:code/delete"}:                   {""},
 	{"DELETE", "/api/v1/definitions/:name"}:             {""},
@@ -250,6 +257,9 @@ func TestEventsOfOthers(t *testing.T) {
 			if stream.StatusCode == http.StatusOK {
 				w.create(alice, "RUN")
 				end = w.create(bob, "RUN")
+				if path == "/sites/live" { // it has no jobs, so its last part is the end
+					end = "</ul>"
+				}
 			} else if stream.StatusCode != http.StatusNotFound {
 				t.Errorf("%s: status %d", path, stream.StatusCode)
 			}

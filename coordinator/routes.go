@@ -25,6 +25,7 @@ import (
 	"consort/coordinator/api/web/helppage"
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/api/web/managepage"
+	"consort/coordinator/api/web/sitepage"
 	"consort/coordinator/api/web/sweeppage"
 	"consort/coordinator/api/web/usagepage"
 	"consort/coordinator/api/wheel"
@@ -34,6 +35,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
+	"consort/coordinator/sitestatus"
 )
 
 // routes returns the routes of all APIs and pages.
@@ -70,6 +72,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
+			SiteStatus: s.siteStatus(guard),
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -81,6 +84,12 @@ func (s *Server) imports(guard *auth.Guard) *imports.Service {
 	return imports.New(imports.Config{
 		Log: s.log, State: s.state, Accounts: s.accounts, Files: s.allFiles, Disk: s.files, Jobs: s.jobs,
 		Definitions: s.definitions, Guard: guard,
+	})
+}
+
+func (s *Server) siteStatus(guard *auth.Guard) *sitestatus.Service {
+	return sitestatus.New(sitestatus.Config{
+		State: s.state, Sites: s.sites, Definitions: s.definitions, Guard: guard, Now: s.cfg.WallClock,
 	})
 }
 
@@ -138,6 +147,12 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("page of a sweep: %w", err)
 	}
+	sites, err := sitepage.New(sitepage.Config{
+		Status: s.siteStatus(guard), Sites: s.sites, Accounts: s.accounts, Guard: guard, Feeds: feeds,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("pages of the sites: %w", err)
+	}
 	use, err := usagepage.New(s.usage, s.Provenance)
 	if err != nil {
 		return nil, fmt.Errorf("page of the use: %w", err)
@@ -161,7 +176,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		return nil, fmt.Errorf("help pages: %w", err)
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
-	return []api.RouteGroup{lists, form, job, sweep, use, authors, overview, manage, help}, nil
+	return []api.RouteGroup{lists, form, job, sweep, sites, use, authors, overview, manage, help}, nil
 }
 
 // openID returns the providers at which users can log in.

@@ -158,6 +158,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
+	info.Announcement = s.cfg.Announcement
 	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
 	return c.Next()
 }

@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 )
 
 // Action is something that needs a right.
@@ -69,6 +70,7 @@ type Object struct {
 	kind    objectKind
 	name    string         // of the owner, definition, site or user
 	code    string         // the definition of a job
+	site    string         // of the last attempt of a job
 	gone    bool           // a deleted job
 	public  bool           // an imported job that everybody may read at its former addresses
 	sharing *state.Sharing // of a job; may be nil
@@ -90,7 +92,7 @@ var Cluster Object
 // Job returns a job as an object. A deleted job has no owner any more.
 func Job(j *state.Job) Object {
 	return Object{
-		kind: jobObject, name: j.Owner, code: j.Definition, gone: j.Deleted, sharing: j.Sharing,
+		kind: jobObject, name: j.Owner, code: j.Definition, site: j.Site, gone: j.Deleted, sharing: j.Sharing,
 		public: j.IsAsImported() && j.Former.Public && !j.Deleted,
 	}
 }
@@ -199,7 +201,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:
-		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user))
+		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user) || user.looksAfter(o))
 	case ReadSources, ReadPlace:
 		return auditor || allowed && !o.gone && o.name == p.Owner()
 	case ChangeJob:
@@ -254,6 +256,11 @@ func (g *Guard) userOf(p Principal) *account {
 }
 
 func (u *account) has(role string) bool { return u != nil && slices.Contains(u.Roles, role) }
+
+// looksAfter reports whether a job is a test of the user's code, or at the user's site.
+func (u *account) looksAfter(job Object) bool {
+	return job.name == siteapi.TestOwner && (u.has(state.RoleAuthor+job.code) || u.has(state.RoleSiteAdmin+job.site))
+}
 
 // isSharedWith reports whether a job is shared with a user or one of its groups, or by the link that p has opened. The
 // links to the jobs of a disabled user do not work.

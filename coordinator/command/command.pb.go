@@ -315,7 +315,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79, 0}
 }
 
 type Value_Type int32
@@ -367,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -422,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -471,6 +471,12 @@ type Command struct {
 	//	*Command_AddSite
 	//	*Command_EnrolSite
 	//	*Command_RevokeSite
+	//	*Command_PlanDowntime
+	//	*Command_CancelDowntime
+	//	*Command_Announce
+	//	*Command_StartTests
+	//	*Command_EndTests
+	//	*Command_RequestTests
 	//	*Command_ForgetContent
 	//	*Command_ExpireRequests
 	//	*Command_HoldFolder
@@ -849,6 +855,60 @@ func (x *Command) GetRevokeSite() *RevokeSite {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RevokeSite); ok {
 			return x.RevokeSite
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetPlanDowntime() *PlanDowntime {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PlanDowntime); ok {
+			return x.PlanDowntime
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCancelDowntime() *CancelDowntime {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CancelDowntime); ok {
+			return x.CancelDowntime
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAnnounce() *Announcement {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Announce); ok {
+			return x.Announce
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStartTests() *StartTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StartTests); ok {
+			return x.StartTests
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndTests() *EndTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_EndTests); ok {
+			return x.EndTests
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRequestTests() *RequestTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RequestTests); ok {
+			return x.RequestTests
 		}
 	}
 	return nil
@@ -1379,6 +1439,30 @@ type Command_RevokeSite struct {
 	RevokeSite *RevokeSite `protobuf:"bytes,52,opt,name=revoke_site,json=revokeSite,proto3,oneof"`
 }
 
+type Command_PlanDowntime struct {
+	PlanDowntime *PlanDowntime `protobuf:"bytes,280,opt,name=plan_downtime,json=planDowntime,proto3,oneof"` // these from level 9
+}
+
+type Command_CancelDowntime struct {
+	CancelDowntime *CancelDowntime `protobuf:"bytes,281,opt,name=cancel_downtime,json=cancelDowntime,proto3,oneof"`
+}
+
+type Command_Announce struct {
+	Announce *Announcement `protobuf:"bytes,282,opt,name=announce,proto3,oneof"`
+}
+
+type Command_StartTests struct {
+	StartTests *StartTests `protobuf:"bytes,283,opt,name=start_tests,json=startTests,proto3,oneof"`
+}
+
+type Command_EndTests struct {
+	EndTests *EndTests `protobuf:"bytes,284,opt,name=end_tests,json=endTests,proto3,oneof"`
+}
+
+type Command_RequestTests struct {
+	RequestTests *RequestTests `protobuf:"bytes,285,opt,name=request_tests,json=requestTests,proto3,oneof"`
+}
+
 type Command_ForgetContent struct {
 	ForgetContent *ForgetContent `protobuf:"bytes,60,opt,name=forget_content,json=forgetContent,proto3,oneof"`
 }
@@ -1616,6 +1700,18 @@ func (*Command_AddSite) isCommand_Body() {}
 func (*Command_EnrolSite) isCommand_Body() {}
 
 func (*Command_RevokeSite) isCommand_Body() {}
+
+func (*Command_PlanDowntime) isCommand_Body() {}
+
+func (*Command_CancelDowntime) isCommand_Body() {}
+
+func (*Command_Announce) isCommand_Body() {}
+
+func (*Command_StartTests) isCommand_Body() {}
+
+func (*Command_EndTests) isCommand_Body() {}
+
+func (*Command_RequestTests) isCommand_Body() {}
 
 func (*Command_ForgetContent) isCommand_Body() {}
 
@@ -6396,6 +6492,425 @@ func (x *RevokeSite) GetName() string {
 	return ""
 }
 
+// Downtime is a time in which a site runs no jobs.
+type Downtime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartUs       int64                  `protobuf:"varint,1,opt,name=start_us,json=startUs,proto3" json:"start_us,omitempty"`
+	EndUs         int64                  `protobuf:"varint,2,opt,name=end_us,json=endUs,proto3" json:"end_us,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // for users; at most 500 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Downtime) Reset() {
+	*x = Downtime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Downtime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Downtime) ProtoMessage() {}
+
+func (x *Downtime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
+func (*Downtime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *Downtime) GetStartUs() int64 {
+	if x != nil {
+		return x.StartUs
+	}
+	return 0
+}
+
+func (x *Downtime) GetEndUs() int64 {
+	if x != nil {
+		return x.EndUs
+	}
+	return 0
+}
+
+func (x *Downtime) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// PlanDowntime adds a downtime to a site. It replaces one with the same start, and must not overlap another one.
+type PlanDowntime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Downtime      *Downtime              `protobuf:"bytes,2,opt,name=downtime,proto3" json:"downtime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanDowntime) Reset() {
+	*x = PlanDowntime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanDowntime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanDowntime) ProtoMessage() {}
+
+func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
+func (*PlanDowntime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *PlanDowntime) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *PlanDowntime) GetDowntime() *Downtime {
+	if x != nil {
+		return x.Downtime
+	}
+	return nil
+}
+
+// CancelDowntime removes a downtime of a site, also one that has begun.
+type CancelDowntime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	StartUs       int64                  `protobuf:"varint,2,opt,name=start_us,json=startUs,proto3" json:"start_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelDowntime) Reset() {
+	*x = CancelDowntime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelDowntime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelDowntime) ProtoMessage() {}
+
+func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
+func (*CancelDowntime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *CancelDowntime) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *CancelDowntime) GetStartUs() int64 {
+	if x != nil {
+		return x.StartUs
+	}
+	return 0
+}
+
+// Announcement is a text for all users. As a command, it replaces the one before; an empty text removes that.
+type Announcement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`                       // at most 500 bytes
+	UntilUs       int64                  `protobuf:"varint,2,opt,name=until_us,json=untilUs,proto3" json:"until_us,omitempty"` // 0: until it is removed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcement) Reset() {
+	*x = Announcement{}
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcement) ProtoMessage() {}
+
+func (x *Announcement) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
+func (*Announcement) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *Announcement) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Announcement) GetUntilUs() int64 {
+	if x != nil {
+		return x.UntilUs
+	}
+	return 0
+}
+
+// StartTests creates the test jobs of a version of a definition for a site. Jobs of an earlier run are aborted.
+type StartTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Policy        string                 `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"` // see siteapi.PollRequest.Tests
+	Jobs          []*CreateJob           `protobuf:"bytes,3,rep,name=jobs,proto3" json:"jobs,omitempty"`     // each has the name of its test as label
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartTests) Reset() {
+	*x = StartTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartTests) ProtoMessage() {}
+
+func (x *StartTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
+func (*StartTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *StartTests) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *StartTests) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *StartTests) GetJobs() []*CreateJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// EndTests stores the outcome of the test jobs of a definition at a site, and aborts those that have not ended.
+type EndTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	FirstJob      string                 `protobuf:"bytes,3,opt,name=first_job,json=firstJob,proto3" json:"first_job,omitempty"` // of the run; if another run has begun, nothing changes
+	Outcome       string                 `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`                   // passed, failed, differs; empty: the run shows nothing, and the outcome before it stays
+	Message       string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`                   // why it has not passed
+	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`                           // that shows the outcome
+	Forget        bool                   `protobuf:"varint,7,opt,name=forget,proto3" json:"forget,omitempty"`                    // the site does not test the definition any more: remove its record, whatever run it has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndTests) Reset() {
+	*x = EndTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndTests) ProtoMessage() {}
+
+func (x *EndTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
+func (*EndTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *EndTests) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *EndTests) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *EndTests) GetFirstJob() string {
+	if x != nil {
+		return x.FirstJob
+	}
+	return ""
+}
+
+func (x *EndTests) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *EndTests) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *EndTests) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *EndTests) GetForget() bool {
+	if x != nil {
+		return x.Forget
+	}
+	return false
+}
+
+// RequestTests makes a site run all its tests again.
+type RequestTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestTests) Reset() {
+	*x = RequestTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestTests) ProtoMessage() {}
+
+func (x *RequestTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
+func (*RequestTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *RequestTests) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
 // ForgetContent removes the records of content that has had no reference since before a time.
 type ForgetContent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6407,7 +6922,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6419,7 +6934,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6432,7 +6947,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6460,7 +6975,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6987,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +7000,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -6518,7 +7033,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6530,7 +7045,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6543,7 +7058,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Retract) GetEntity() string {
@@ -6584,7 +7099,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6596,7 +7111,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6609,7 +7124,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -6629,7 +7144,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6641,7 +7156,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6654,7 +7169,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Names) GetNames() []string {
@@ -6683,7 +7198,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6695,7 +7210,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6708,7 +7223,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SaveUser) GetName() string {
@@ -6793,7 +7308,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +7320,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +7333,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -6892,7 +7407,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7419,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7432,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -6983,7 +7498,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7510,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7523,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AddToken) GetId() string {
@@ -7100,7 +7615,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7112,7 +7627,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7125,7 +7640,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -7153,7 +7668,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7165,7 +7680,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7178,7 +7693,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -7208,7 +7723,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7220,7 +7735,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7233,7 +7748,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -7277,7 +7792,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7289,7 +7804,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7302,7 +7817,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -7344,7 +7859,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7356,7 +7871,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7369,7 +7884,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7398,7 +7913,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7410,7 +7925,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7423,7 +7938,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7460,7 +7975,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7472,7 +7987,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7485,7 +8000,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -7535,7 +8050,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7547,7 +8062,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7560,7 +8075,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StartSession) GetId() string {
@@ -7637,7 +8152,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7649,7 +8164,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7662,7 +8177,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -7690,7 +8205,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7702,7 +8217,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7715,7 +8230,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -7737,7 +8252,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7749,7 +8264,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7762,7 +8277,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -7797,7 +8312,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7809,7 +8324,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7822,7 +8337,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Notice) GetJob() string {
@@ -7852,7 +8367,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7864,7 +8379,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7877,7 +8392,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -7912,7 +8427,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7924,7 +8439,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7937,7 +8452,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -7968,7 +8483,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7980,7 +8495,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7993,7 +8508,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ShareJob) GetId() string {
@@ -8044,7 +8559,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8056,7 +8571,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8069,7 +8584,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AddLink) GetJob() string {
@@ -8111,7 +8626,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8123,7 +8638,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8136,7 +8651,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -8168,7 +8683,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8180,7 +8695,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8193,7 +8708,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -8242,7 +8757,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8254,7 +8769,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8782,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PutFirst) GetId() string {
@@ -8297,7 +8812,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8309,7 +8824,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8322,7 +8837,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Value) GetName() string {
@@ -8367,7 +8882,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8894,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8907,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8448,7 +8963,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8460,7 +8975,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8473,7 +8988,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -8597,7 +9112,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8609,7 +9124,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8622,7 +9137,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -8684,7 +9199,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8696,7 +9211,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8709,7 +9224,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8733,7 +9248,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8745,7 +9260,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8758,7 +9273,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8801,7 +9316,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8813,7 +9328,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8826,7 +9341,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StartRows) GetId() string {
@@ -8862,7 +9377,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8874,7 +9389,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8887,7 +9402,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8922,7 +9437,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8934,7 +9449,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8947,7 +9462,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -8991,7 +9506,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9003,7 +9518,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9016,7 +9531,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -9135,7 +9650,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9147,7 +9662,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9160,7 +9675,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -9189,7 +9704,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9201,7 +9716,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9214,7 +9729,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StageImport) GetJob() string {
@@ -9250,7 +9765,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9262,7 +9777,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9275,7 +9790,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -9313,7 +9828,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9325,7 +9840,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9338,7 +9853,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ImportUser) GetName() string {
@@ -9382,7 +9897,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9394,7 +9909,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9407,7 +9922,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9449,7 +9964,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9461,7 +9976,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9474,7 +9989,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -9509,7 +10024,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9521,7 +10036,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9534,7 +10049,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -9562,7 +10077,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xe3(\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a,\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -9609,7 +10124,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"enrol_site\x183 \x01(\v2\x1d.consort.command.v1.EnrolSiteH\x00R\tenrolSite\x12A\n" +
 	"\vrevoke_site\x184 \x01(\v2\x1e.consort.command.v1.RevokeSiteH\x00R\n" +
-	"revokeSite\x12J\n" +
+	"revokeSite\x12H\n" +
+	"\rplan_downtime\x18\x98\x02 \x01(\v2 .consort.command.v1.PlanDowntimeH\x00R\fplanDowntime\x12N\n" +
+	"\x0fcancel_downtime\x18\x99\x02 \x01(\v2\".consort.command.v1.CancelDowntimeH\x00R\x0ecancelDowntime\x12?\n" +
+	"\bannounce\x18\x9a\x02 \x01(\v2 .consort.command.v1.AnnouncementH\x00R\bannounce\x12B\n" +
+	"\vstart_tests\x18\x9b\x02 \x01(\v2\x1e.consort.command.v1.StartTestsH\x00R\n" +
+	"startTests\x12<\n" +
+	"\tend_tests\x18\x9c\x02 \x01(\v2\x1c.consort.command.v1.EndTestsH\x00R\bendTests\x12H\n" +
+	"\rrequest_tests\x18\x9d\x02 \x01(\v2 .consort.command.v1.RequestTestsH\x00R\frequestTests\x12J\n" +
 	"\x0eforget_content\x18< \x01(\v2!.consort.command.v1.ForgetContentH\x00R\rforgetContent\x12M\n" +
 	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x12A\n" +
 	"\vhold_folder\x18> \x01(\v2\x1e.consort.command.v1.HoldFolderH\x00R\n" +
@@ -10137,7 +10659,37 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\" \n" +
 	"\n" +
 	"RevokeSite\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"D\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"T\n" +
+	"\bDowntime\x12\x19\n" +
+	"\bstart_us\x18\x01 \x01(\x03R\astartUs\x12\x15\n" +
+	"\x06end_us\x18\x02 \x01(\x03R\x05endUs\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\\\n" +
+	"\fPlanDowntime\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x128\n" +
+	"\bdowntime\x18\x02 \x01(\v2\x1c.consort.command.v1.DowntimeR\bdowntime\"?\n" +
+	"\x0eCancelDowntime\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x19\n" +
+	"\bstart_us\x18\x02 \x01(\x03R\astartUs\"=\n" +
+	"\fAnnouncement\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x19\n" +
+	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"k\n" +
+	"\n" +
+	"StartTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x121\n" +
+	"\x04jobs\x18\x03 \x03(\v2\x1d.consort.command.v1.CreateJobR\x04jobs\"\xb9\x01\n" +
+	"\bEndTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12\x1b\n" +
+	"\tfirst_job\x18\x03 \x01(\tR\bfirstJob\x12\x18\n" +
+	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12\x10\n" +
+	"\x03job\x18\x06 \x01(\tR\x03job\x12\x16\n" +
+	"\x06forget\x18\a \x01(\bR\x06forget\"\"\n" +
+	"\fRequestTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\"D\n" +
 	"\rForgetContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x03(\tR\x06sha256\x12\x1b\n" +
 	"\tbefore_us\x18\x02 \x01(\x03R\bbeforeUs\"C\n" +
@@ -10440,7 +10992,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -10510,51 +11062,58 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*AddSite)(nil),                 // 65: consort.command.v1.AddSite
 	(*EnrolSite)(nil),               // 66: consort.command.v1.EnrolSite
 	(*RevokeSite)(nil),              // 67: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 68: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 69: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 70: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 71: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 72: consort.command.v1.Names
-	(*SaveUser)(nil),                // 73: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 74: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 75: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 76: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 77: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 78: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 79: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 80: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 81: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 82: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 83: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 84: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 85: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 86: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 87: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 88: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 89: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 90: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 91: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 92: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 93: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 94: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 95: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 96: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 97: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 98: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 99: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 100: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 101: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 102: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 103: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 104: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 105: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 106: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 107: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 108: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 109: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 110: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 111: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 112: consort.command.v1.RowOfSweep.Source
+	(*Downtime)(nil),                // 68: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 69: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 70: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 71: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 72: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 73: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 74: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 75: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 76: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 77: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 78: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 79: consort.command.v1.Names
+	(*SaveUser)(nil),                // 80: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 81: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 82: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 83: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 84: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 85: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 86: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 87: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 88: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 89: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 90: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 91: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 92: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 93: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 94: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 95: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 96: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 97: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 98: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 99: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 100: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 101: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 102: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 103: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 104: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 105: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 106: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 107: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 108: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 109: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 110: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 111: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 112: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 113: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 114: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 115: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 116: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 117: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 118: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 119: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -10586,122 +11145,130 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	65,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
 	66,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
 	67,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	68,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	69,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	33,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	70,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	71,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	73,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	74,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	75,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	76,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	78,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	79,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	83,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	84,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	85,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	82,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	91,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	92,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	93,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	80,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	81,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	86,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	87,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	89,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	90,  // 52: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	94,  // 53: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	95,  // 54: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	26,  // 55: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	23,  // 56: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	24,  // 57: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	25,  // 58: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	30,  // 59: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	31,  // 60: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	97,  // 61: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	98,  // 62: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	99,  // 63: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	100, // 64: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	101, // 65: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	102, // 66: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	46,  // 67: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	47,  // 68: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	77,  // 69: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	104, // 70: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	107, // 71: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	109, // 72: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	18,  // 73: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	0,   // 74: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	108, // 75: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 76: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 77: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 78: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 79: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 80: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 81: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 82: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 83: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 84: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 85: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	58,  // 86: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 87: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 88: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 89: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 90: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	36,  // 91: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	103, // 92: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 93: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 94: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 95: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 96: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	48,  // 97: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	45,  // 98: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	50,  // 99: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	51,  // 100: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	52,  // 101: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	54,  // 102: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	55,  // 103: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	56,  // 104: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 105: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	63,  // 106: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	56,  // 107: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	53,  // 108: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	56,  // 109: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 110: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 111: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	60,  // 112: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	96,  // 113: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	56,  // 114: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 115: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 116: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	72,  // 117: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	72,  // 118: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 119: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	88,  // 120: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 121: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 122: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	58,  // 123: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	58,  // 124: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 125: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	91,  // 126: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	111, // 127: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	37,  // 128: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	112, // 129: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	105, // 130: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	37,  // 131: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	51,  // 132: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	60,  // 133: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	106, // 134: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	58,  // 135: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	106, // 136: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 137: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	110, // 138: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	76,  // 139: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	140, // [140:140] is the sub-list for method output_type
-	140, // [140:140] is the sub-list for method input_type
-	140, // [140:140] is the sub-list for extension type_name
-	140, // [140:140] is the sub-list for extension extendee
-	0,   // [0:140] is the sub-list for field type_name
+	69,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	70,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	71,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	72,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	73,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	74,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	75,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	76,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	33,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	77,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	78,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	80,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	81,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	82,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	83,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	85,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	86,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	90,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	91,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	92,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	89,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	98,  // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	99,  // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	100, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	87,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	88,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	93,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	94,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	96,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	97,  // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	101, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	102, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	26,  // 61: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	23,  // 62: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	24,  // 63: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	25,  // 64: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	30,  // 65: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	31,  // 66: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	104, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	105, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	106, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	107, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	108, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	109, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	46,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	47,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	84,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	111, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	114, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	116, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 79: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	0,   // 80: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	115, // 81: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 82: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 83: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 84: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 85: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 86: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 87: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 88: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 89: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 90: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 91: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	58,  // 92: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 93: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 94: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 95: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 96: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	36,  // 97: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	110, // 98: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 99: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 100: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 101: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 102: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	48,  // 103: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	45,  // 104: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	50,  // 105: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	51,  // 106: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	52,  // 107: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	54,  // 108: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	55,  // 109: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	56,  // 110: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 111: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	63,  // 112: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	56,  // 113: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	53,  // 114: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	56,  // 115: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 116: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 117: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	60,  // 118: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	103, // 119: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	56,  // 120: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 121: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 122: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	68,  // 123: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	37,  // 124: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	79,  // 125: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	79,  // 126: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 127: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	95,  // 128: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 129: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 130: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	58,  // 131: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	58,  // 132: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 133: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	98,  // 134: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	118, // 135: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	37,  // 136: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	119, // 137: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	112, // 138: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	37,  // 139: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	51,  // 140: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	60,  // 141: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	113, // 142: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	58,  // 143: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	113, // 144: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 145: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	117, // 146: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	83,  // 147: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -10739,6 +11306,12 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_AddSite)(nil),
 		(*Command_EnrolSite)(nil),
 		(*Command_RevokeSite)(nil),
+		(*Command_PlanDowntime)(nil),
+		(*Command_CancelDowntime)(nil),
+		(*Command_Announce)(nil),
+		(*Command_StartTests)(nil),
+		(*Command_EndTests)(nil),
+		(*Command_RequestTests)(nil),
 		(*Command_ForgetContent)(nil),
 		(*Command_ExpireRequests)(nil),
 		(*Command_HoldFolder)(nil),
@@ -10787,17 +11360,17 @@ func file_coordinator_command_command_proto_init() {
 	}
 	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[49].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[66].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[68].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[91].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[92].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[73].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[75].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[98].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   106,
+			NumMessages:   113,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

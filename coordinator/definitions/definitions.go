@@ -123,6 +123,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	if d.Level() >= definition.LevelImports { // an older node could not read it
 		needed = max(needed, command.LevelImports)
 	}
+	if d.Level() >= definition.LevelTests {
+		needed = max(needed, command.LevelOperations)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

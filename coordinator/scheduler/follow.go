@@ -248,6 +248,9 @@ type siteRules struct {
 
 	needsGrants bool
 	grants      uint64 // version of the rules of definitions
+
+	downtime    downtime
+	failedTests string // name@version, with spaces between them
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -257,6 +260,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 	}
 	accounts := s.cfg.State.Accounts()
 	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion()}
+	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
 	if month := s.month(); accounts.HasSpentBudget(name, month) {
 		rules.spentIn = month
@@ -272,6 +276,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 
 // applyRules adds rules of the coordinators to a site's own ones.
 func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
+	site.Downtime, site.FailedTests = rules.downtime.at(s.cfg.Now()), strings.Fields(rules.failedTests)
 	if rules.closed != "" {
 		closed := *site.Poll
 		closed.Drain, closed.Problem = true, rules.closed

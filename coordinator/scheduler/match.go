@@ -138,6 +138,8 @@ func (s *Scheduler) reviewSites(v *state.View) (changed bool) {
 		if isNew || !s.cfg.Presence.IsOnline(name) {
 			s.queue.SetOffline(name)
 			delete(s.sites, name)
+		} else if d := known.rules.downtime.at(s.cfg.Now()); d != nil {
+			s.queue.NearDowntime(name, d)
 		}
 		changed = changed || isNew
 	}

@@ -57,6 +57,7 @@ type Config struct {
 	Files       Files
 	Definitions Definitions
 	Presence    *sites.Presence
+	Sites       *sites.Service
 	Guard       *auth.Guard
 	Hub         *watch.Hub
 	Changes     *Changes // of the state

@@ -214,6 +214,18 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.enrolSite(body.EnrolSite)
 	case *command.Command_RevokeSite:
 		return t.revokeSite(body.RevokeSite)
+	case *command.Command_PlanDowntime:
+		return t.planDowntime(body.PlanDowntime)
+	case *command.Command_CancelDowntime:
+		return t.cancelDowntime(body.CancelDowntime)
+	case *command.Command_Announce:
+		return t.announce(body.Announce)
+	case *command.Command_StartTests:
+		return t.startTests(body.StartTests)
+	case *command.Command_EndTests:
+		return t.endTests(body.EndTests)
+	case *command.Command_RequestTests:
+		return t.requestTests(body.RequestTests)
 	case *command.Command_SetClosed:
 		return t.setClosed(body.SetClosed)
 	case *command.Command_Remove:

@@ -364,6 +364,7 @@ func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 	if !a.MayResume { // a silent site has not reported yet what the attempt used and wrote
 		t.indexAttemptEnd(j, a)
 	}
+	t.noteAtSite(j, a)
 	j.AttemptOpen = false
 	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Attempt: a})
 }

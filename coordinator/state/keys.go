@@ -87,6 +87,11 @@ const (
 	tagSiteKey     = 'u' // u public key, 32 bytes                          the site's name; former keys stay reserved
 	tagSiteToken   = 'v' // v SHA-256 of the token                          the site's name
 
+	// What users read about the sites; from level 9.
+	tagAnnouncement = '[' // [                                               command.Announcement
+	tagSiteDay      = ']' // ] text:site                                     SiteDay
+	tagSiteTest     = '^' // ^ text:site text:definition                     SiteTest
+
 	// Drafts, names of definitions, and limits; from level 5.
 	tagName       = '$' // $ text:name                                       DefinitionName
 	tagDraftUse   = '(' // ( text:name version                               DraftUse

@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -1491,6 +1491,7 @@ type Attempt struct {
 	CoreSeconds   int64           `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
 	Counted       *CountedUse     `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                            // these from level 9
 	Energy        *command.Energy `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                              // of the site, at the time of the lease
+	TestOutcome   string          `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"` // failed or differs, if the code's test had that outcome there at the lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1663,6 +1664,13 @@ func (x *Attempt) GetEnergy() *command.Energy {
 		return x.Energy
 	}
 	return nil
+}
+
+func (x *Attempt) GetTestOutcome() string {
+	if x != nil {
+		return x.TestOutcome
+	}
+	return ""
 }
 
 // CountedUse is what an attempt has added to the sums of use. It is subtracted if the attempt is counted again.
@@ -2531,8 +2539,13 @@ type Site struct {
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
 	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// These are from level 9.
+	Downtimes        []*command.Downtime `protobuf:"bytes,280,rep,name=downtimes,proto3" json:"downtimes,omitempty"`                        // by start; some may have ended
+	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
+	DifferingTests   []string            `protobuf:"bytes,282,rep,name=differing_tests,json=differingTests,proto3" json:"differing_tests,omitempty"`
+	TestsRequestedUs int64               `protobuf:"varint,283,opt,name=tests_requested_us,json=testsRequestedUs,proto3" json:"tests_requested_us,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Site) Reset() {
@@ -2670,6 +2683,289 @@ func (x *Site) GetRemovedUs() int64 {
 	return 0
 }
 
+func (x *Site) GetDowntimes() []*command.Downtime {
+	if x != nil {
+		return x.Downtimes
+	}
+	return nil
+}
+
+func (x *Site) GetFailedTests() []string {
+	if x != nil {
+		return x.FailedTests
+	}
+	return nil
+}
+
+func (x *Site) GetDifferingTests() []string {
+	if x != nil {
+		return x.DifferingTests
+	}
+	return nil
+}
+
+func (x *Site) GetTestsRequestedUs() int64 {
+	if x != nil {
+		return x.TestsRequestedUs
+	}
+	return 0
+}
+
+// SiteTest has the last outcome of the tests of a definition at a site, and the run that has none yet.
+type SiteTest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	Last          *TestRun               `protobuf:"bytes,3,opt,name=last,proto3" json:"last,omitempty"` // absent before the first outcome
+	Running       *TestRun               `protobuf:"bytes,4,opt,name=running,proto3" json:"running,omitempty"`
+	DueUs         int64                  `protobuf:"varint,5,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // of the next run, if neither code nor policy changes
+	Tried         *TestRun               `protobuf:"bytes,6,opt,name=tried,proto3" json:"tried,omitempty"`               // the newest run that has ended, with or without an outcome; without jobs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteTest) Reset() {
+	*x = SiteTest{}
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteTest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteTest) ProtoMessage() {}
+
+func (x *SiteTest) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
+func (*SiteTest) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SiteTest) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SiteTest) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *SiteTest) GetLast() *TestRun {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *SiteTest) GetRunning() *TestRun {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *SiteTest) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
+func (x *SiteTest) GetTried() *TestRun {
+	if x != nil {
+		return x.Tried
+	}
+	return nil
+}
+
+// TestRun is one job for each test of a version.
+type TestRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Policy        string                 `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	Jobs          []string               `protobuf:"bytes,3,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	StartedUs     int64                  `protobuf:"varint,4,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
+	EndedUs       int64                  `protobuf:"varint,5,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	Outcome       string                 `protobuf:"bytes,6,opt,name=outcome,proto3" json:"outcome,omitempty"` // these as in command.EndTests
+	Message       string                 `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
+	Job           string                 `protobuf:"bytes,8,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestRun) Reset() {
+	*x = TestRun{}
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestRun) ProtoMessage() {}
+
+func (x *TestRun) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
+func (*TestRun) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *TestRun) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TestRun) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *TestRun) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *TestRun) GetStartedUs() int64 {
+	if x != nil {
+		return x.StartedUs
+	}
+	return 0
+}
+
+func (x *TestRun) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *TestRun) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *TestRun) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *TestRun) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+// SiteDay counts the attempts that have ended at a site in 24 hours, without those of test jobs.
+type SiteDay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hour          int64                  `protobuf:"varint,1,opt,name=hour,proto3" json:"hour,omitempty"`            // of the last entries, since 1970
+	Ended         []uint32               `protobuf:"varint,2,rep,packed,name=ended,proto3" json:"ended,omitempty"`   // for each hour, oldest first
+	Failed        []uint32               `protobuf:"varint,3,rep,packed,name=failed,proto3" json:"failed,omitempty"` // those of them that failed because of the site
+	Waits         []uint32               `protobuf:"varint,4,rep,packed,name=waits,proto3" json:"waits,omitempty"`   // seconds from the lease to the start of the code, of the last attempts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteDay) Reset() {
+	*x = SiteDay{}
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteDay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteDay) ProtoMessage() {}
+
+func (x *SiteDay) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
+func (*SiteDay) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SiteDay) GetHour() int64 {
+	if x != nil {
+		return x.Hour
+	}
+	return 0
+}
+
+func (x *SiteDay) GetEnded() []uint32 {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *SiteDay) GetFailed() []uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+func (x *SiteDay) GetWaits() []uint32 {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
 // ClosedDefinition is a definition of which no jobs are queued or started, in all versions.
 type ClosedDefinition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2684,7 +2980,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2992,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +3005,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -2758,7 +3054,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2770,7 +3066,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2783,7 +3079,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2818,7 +3114,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +3126,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +3139,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2872,7 +3168,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +3180,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +3193,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2934,7 +3230,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3242,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3255,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -3013,7 +3309,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3025,7 +3321,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3038,7 +3334,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -3107,7 +3403,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3415,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3428,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -3218,7 +3514,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3526,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3539,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *User) GetName() string {
@@ -3390,7 +3686,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3698,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3711,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3449,7 +3745,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3757,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3770,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Group) GetName() string {
@@ -3562,7 +3858,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3574,7 +3870,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3587,7 +3883,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Token) GetId() string {
@@ -3693,7 +3989,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +4001,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +4014,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Session) GetMethod() string {
@@ -3756,7 +4052,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +4064,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +4077,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -3834,7 +4130,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3846,7 +4142,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3859,7 +4155,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -3922,7 +4218,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3934,7 +4230,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3947,7 +4243,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -4026,7 +4322,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4038,7 +4334,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4051,7 +4347,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -4089,7 +4385,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4101,7 +4397,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4114,7 +4410,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Link) GetId() string {
@@ -4164,7 +4460,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4472,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4485,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -4251,7 +4547,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4263,7 +4559,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4276,7 +4572,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Sweep) GetId() string {
@@ -4497,7 +4793,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +4805,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4522,7 +4818,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -4580,7 +4876,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4888,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4901,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -4654,7 +4950,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4962,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4975,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -4896,7 +5192,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xfb\x04\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x9f\x05\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4921,7 +5217,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
 	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x127\n" +
 	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
-	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energyJ\x04\b\n" +
+	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
+	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcomeJ\x04\b\n" +
 	"\x10\v\"\xad\x01\n" +
 	"\n" +
 	"CountedUse\x12\x14\n" +
@@ -4997,7 +5294,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xff\x03\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xb9\x05\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -5019,7 +5316,35 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
 	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
 	"\n" +
-	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"\x99\x01\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12;\n" +
+	"\tdowntimes\x18\x98\x02 \x03(\v2\x1c.consort.command.v1.DowntimeR\tdowntimes\x12\"\n" +
+	"\ffailed_tests\x18\x99\x02 \x03(\tR\vfailedTests\x12(\n" +
+	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
+	"\x12tests_requested_us\x18\x9b\x02 \x01(\x03R\x10testsRequestedUs\"\xea\x01\n" +
+	"\bSiteTest\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12-\n" +
+	"\x04last\x18\x03 \x01(\v2\x19.consort.state.v1.TestRunR\x04last\x123\n" +
+	"\arunning\x18\x04 \x01(\v2\x19.consort.state.v1.TestRunR\arunning\x12\x15\n" +
+	"\x06due_us\x18\x05 \x01(\x03R\x05dueUs\x12/\n" +
+	"\x05tried\x18\x06 \x01(\v2\x19.consort.state.v1.TestRunR\x05tried\"\xcf\x01\n" +
+	"\aTestRun\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x12\n" +
+	"\x04jobs\x18\x03 \x03(\tR\x04jobs\x12\x1d\n" +
+	"\n" +
+	"started_us\x18\x04 \x01(\x03R\tstartedUs\x12\x19\n" +
+	"\bended_us\x18\x05 \x01(\x03R\aendedUs\x12\x18\n" +
+	"\aoutcome\x18\x06 \x01(\tR\aoutcome\x12\x18\n" +
+	"\amessage\x18\a \x01(\tR\amessage\x12\x10\n" +
+	"\x03job\x18\b \x01(\tR\x03job\"a\n" +
+	"\aSiteDay\x12\x12\n" +
+	"\x04hour\x18\x01 \x01(\x03R\x04hour\x12\x14\n" +
+	"\x05ended\x18\x02 \x03(\rR\x05ended\x12\x16\n" +
+	"\x06failed\x18\x03 \x03(\rR\x06failed\x12\x14\n" +
+	"\x05waits\x18\x04 \x03(\rR\x05waits\"\x99\x01\n" +
 	"\x10ClosedDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tclosed_us\x18\x02 \x01(\x03R\bclosedUs\x12\x18\n" +
@@ -5253,7 +5578,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -5284,99 +5609,107 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*Migration)(nil),                       // 26: consort.state.v1.Migration
 	(*LastBackup)(nil),                      // 27: consort.state.v1.LastBackup
 	(*Site)(nil),                            // 28: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 29: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 30: consort.state.v1.Content
-	(*Folder)(nil),                          // 31: consort.state.v1.Folder
-	(*Request)(nil),                         // 32: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 33: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 34: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 35: consort.state.v1.Retraction
-	(*User)(nil),                            // 36: consort.state.v1.User
-	(*Invitation)(nil),                      // 37: consort.state.v1.Invitation
-	(*Group)(nil),                           // 38: consort.state.v1.Group
-	(*Token)(nil),                           // 39: consort.state.v1.Token
-	(*Session)(nil),                         // 40: consort.state.v1.Session
-	(*Access)(nil),                          // 41: consort.state.v1.Access
-	(*Usage)(nil),                           // 42: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 43: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 44: consort.state.v1.Sharing
-	(*Link)(nil),                            // 45: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 46: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 47: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 48: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 49: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 50: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 51: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 52: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 53: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 54: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 55: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 56: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 57: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 58: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 59: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 60: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 61: consort.command.v1.Energy
-	(*command.File)(nil),                    // 62: consort.command.v1.File
-	(*command.Output)(nil),                  // 63: consort.command.v1.Output
-	(*command.Value)(nil),                   // 64: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 65: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 66: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 67: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 68: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 69: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 70: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 71: consort.command.v1.ShareJob
+	(*SiteTest)(nil),                        // 29: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 30: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 31: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 32: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 33: consort.state.v1.Content
+	(*Folder)(nil),                          // 34: consort.state.v1.Folder
+	(*Request)(nil),                         // 35: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 36: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 37: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 38: consort.state.v1.Retraction
+	(*User)(nil),                            // 39: consort.state.v1.User
+	(*Invitation)(nil),                      // 40: consort.state.v1.Invitation
+	(*Group)(nil),                           // 41: consort.state.v1.Group
+	(*Token)(nil),                           // 42: consort.state.v1.Token
+	(*Session)(nil),                         // 43: consort.state.v1.Session
+	(*Access)(nil),                          // 44: consort.state.v1.Access
+	(*Usage)(nil),                           // 45: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 46: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 47: consort.state.v1.Sharing
+	(*Link)(nil),                            // 48: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 49: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 50: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 51: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 52: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 53: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 54: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 55: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 56: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 57: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 58: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 59: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 60: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 61: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 62: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 63: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 64: consort.command.v1.Energy
+	(*command.File)(nil),                    // 65: consort.command.v1.File
+	(*command.Output)(nil),                  // 66: consort.command.v1.Output
+	(*command.Value)(nil),                   // 67: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 68: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 69: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 70: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 71: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 72: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 73: consort.command.v1.FormerUser
+	(command.SetAccess_Kind)(0),             // 74: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 75: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	51, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	52, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	54, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	55, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	53, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	56, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	44, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	47, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	54, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	55, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	54, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	56, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	57, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	57, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	58, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	57, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	59, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	60, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	58, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	54, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	59, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	54, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	60, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	61, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	57, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	62, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	57, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	63, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
 	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	61, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	62, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	63, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	64, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	65, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	55, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	66, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	64, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	65, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	66, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	67, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	68, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	58, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	69, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	61, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	67, // 28: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	68, // 29: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 30: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	35, // 31: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	37, // 32: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	69, // 33: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	19, // 34: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	40, // 35: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	70, // 36: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	45, // 37: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	62, // 38: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	48, // 39: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	49, // 40: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	44, // 41: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	71, // 42: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	64, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	70, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	30, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	30, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	30, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	71, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	72, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 34: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	38, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	40, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	73, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	19, // 38: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	43, // 39: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	74, // 40: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	48, // 41: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	65, // 42: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	51, // 43: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	52, // 44: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	47, // 45: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	75, // 46: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -5384,14 +5717,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[45].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   49,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

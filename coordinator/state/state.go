@@ -115,6 +115,7 @@ type Store struct {
 	replaced sync.WaitGroup // databases replaced by a restore that still have readers
 
 	definitionsVersion atomic.Uint64 // see DefinitionsVersion
+	sitesVersion       atomic.Uint64 // see SitesVersion
 	accounts           *Accounts     // has its own lock
 }
 
@@ -181,12 +182,16 @@ func (s *Store) switchTo(db *database, c cache) {
 		s.current, s.cache = db, c
 		s.accounts.replace(c.loaded)
 		s.definitionsVersion.Add(1)
+		s.sitesVersion.Add(1)
 	})
 }
 
 // DefinitionsVersion returns a number that changes whenever definitions may have changed. A caller that reads the
 // number first and definitions after it may cache the definitions until the number changes.
 func (s *Store) DefinitionsVersion() uint64 { return s.definitionsVersion.Load() }
+
+// SitesVersion is DefinitionsVersion for the records of sites.
+func (s *Store) SitesVersion() uint64 { return s.sitesVersion.Load() }
 
 // Close waits for running queries and snapshots, and closes the store. On a full disk, its files stay open until the
 // process ends: Badger would write its memory table, which the next start can do as well.

@@ -28,6 +28,7 @@ async function makeJobs() {
     "sweep": `/sweeps/${sweep.id}`, "retry": `/sweeps/${sweep.id}/retry`,
     "form of a sweep": `/codes/periodogram?from=${sweep.id}&min_period.vary=on&min_period.list=2,3&form.name=next`,
     "not found": "/nothing", "help": "/help/users/sweeps", "programs": "/programs",
+    "sites": "/sites",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
 }

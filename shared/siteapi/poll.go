@@ -61,10 +61,15 @@ type PollRequest struct {
 	Energy *Energy `json:"energy,omitempty"`
 	// Images says where the software of the site's policy is. A site without containers leaves it out.
 	Images Images `json:"images,omitempty"`
+	// Tests is set if the site runs test jobs. It changes with the site's policy.
+	Tests string `json:"tests,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
 }
+
+// TestOwner is the owner of test jobs. No user can have this name.
+const TestOwner = "consort:test"
 
 // Capabilities are what one attempt may use in addition to cores and memory. The site does not have what is left out.
 type Capabilities struct {

@@ -129,7 +129,7 @@ Environment variables, used where the flag is not given:
 	}
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
 	opus.GroupID = GroupServe
-	root.AddCommand(a.clusterCommand(), opus, a.versionCommand())
+	root.AddCommand(a.clusterCommand(), a.announcementCommand(), opus, a.versionCommand())
 	return root
 }
 

@@ -38,6 +38,8 @@ type Info struct {
 
 	IsAdmin      bool // the principal may see what needs attention, at least at one site
 	ReadsCluster bool // the principal is an operator or an auditor
+
+	Announcement func() string // returns the text that all pages show, or ""; may be nil
 }
 
 type infoKey struct{}

@@ -29,6 +29,7 @@ func TestEveryRoute(t *testing.T) {
 	operator.useAccounts()
 	operator.useSums(job)
 	operator.useImports()
+	operator.useSites()
 	operator.useCluster()
 
 	for _, path := range slices.Sorted(maps.Keys(c.paths)) {
@@ -192,6 +193,17 @@ func (c *contract) useAccounts() {
 	}
 	c.call(204, "DELETE /tokens/"+token.ID, "")
 	c.call(200, "DELETE /groups/radio", "")
+}
+
+func (c *contract) useSites() {
+	c.AddSite("nice")
+	c.call(204, "PUT /sites/nice/downtime", `{"end":"2100-01-01T00:00:00Z","reason":"new disks"}`)
+	c.call(204, "POST /sites/nice/tests", "")
+	c.call(204, "PUT /announcement", `{"text":"Hello","until":"2100-01-01T00:00:00Z"}`)
+	for _, path := range []string{"site-status", "sites", "announcement"} {
+		c.call(200, "GET /"+path, "")
+	}
+	c.call(204, "DELETE /sites/nice/downtime", "")
 }
 
 func (c *contract) useCluster() {

@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/provenance"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitestatus"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
@@ -44,6 +45,7 @@ type Config struct {
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
+	SiteStatus  *sitestatus.Service
 	Scheduler   *scheduler.Scheduler
 	Provenance  *provenance.Service
 	Crates      provformat.Crates

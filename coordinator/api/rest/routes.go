@@ -24,7 +24,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Use and budgets", Routes: h.sumRoutes()},
-		{Title: "Sites", Routes: h.siteRoutes()},
+		{Title: "Sites", Routes: slices.Concat(h.siteRoutes(), h.siteStatusRoutes())},
 		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
 		{Title: "Backups", Routes: h.backupRoutes()},
 		{Title: "Imports", Routes: h.importRoutes()},

@@ -38,6 +38,9 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
 			view.Unprotected = clipMessage(h.Sites.Status(site.Name).Unprotected)
 		}
+		if h.Sites.Shows(request.Principal(c), site) {
+			view.Downtimes = h.SiteStatus.Downtimes(site)
+		}
 		list.Sites = append(list.Sites, view)
 	}
 	return c.JSON(list)

@@ -51,7 +51,18 @@ func (q *Queue) addRules(s *shape.Site) (changed bool) {
 	if s.MayUse != nil || s.OverBudget != nil {
 		changed = q.rules.SeparateOwners() || changed
 	}
+	if s.Downtime != nil {
+		changed = q.rules.SeparateRunLimits() || changed
+	}
 	return changed
+}
+
+// NearDowntime replaces the downtime of a site by the same one at a later time.
+func (q *Queue) NearDowntime(name string, d *shape.Downtime) {
+	s := q.site(name)
+	s.Downtime = d
+	s.forget()
+	q.changes++
 }
 
 // SetOffline withdraws the room of a site that does not report any more. Its runs still count for their owners.
