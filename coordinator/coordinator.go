@@ -11,7 +11,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -62,6 +61,7 @@ type Server struct {
 	folders  []openFolder
 	hostKey  ssh.Signer
 	secret   pki.Secret
+	former   pki.Former
 	ca       *pki.Authority
 	registry *prometheus.Registry
 
@@ -294,6 +294,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		FormerLinks: s.formerLinks(),
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
+			FormerSecrets: s.former.Keys("secrets"),
 		},
 	})
 
@@ -356,7 +357,7 @@ func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch ui
 
 // sftpAddresses returns the SFTP servers of all members, first that of this node. They have the same host key.
 func (s *Server) sftpAddresses() []siteapi.SFTP {
-	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.hostKey.PublicKey())))
+	key := siteapi.HostKeyText(s.hostKey.PublicKey())
 	own := cmp.Or(s.cfg.PublicSFTP, s.describeSelf().Sftp, s.sftp.Addr().String())
 	all := []siteapi.SFTP{{Address: own, HostKey: key}}
 	for _, n := range s.nodes.Nodes() {
@@ -364,6 +365,7 @@ func (s *Server) sftpAddresses() []siteapi.SFTP {
 			all = append(all, server)
 		}
 	}
+	all[0].HostKeyChanges = s.former.HostKeyChanges
 	return all
 }
 

@@ -56,8 +56,14 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.wantResult(first)
 	o.runJob()
 
+	o.step("a", "new keys")
+	o.step("a", "start")
+	o.wantResult(first)
+	o.runJob() // the agent has accepted the new host key
+	o.step("you", "backup")
+
 	o.step("a", "erase")
-	o.run("c", "cp -a ../you/backups ../you/backup.key /var/tmp && test $(stat -c %a /var/tmp/backups/*.backup) = 600")
+	o.run("c", "cp -a ../you/backups ../you/backup.key /var/tmp && test $(stat -c %a /var/tmp/backups/*.backup | uniq) = 600")
 	o.step("c", "restore")
 	o.setCommonName("c")
 	o.step("c", "start")

@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"time"
 
@@ -34,14 +33,14 @@ The command needs no server. Run it as the user of the coordinator. If it is int
 	return cmd
 }
 
-func restore(cmd *cobra.Command, dir string, log *slog.Logger) error {
+func restore(cmd *cobra.Command, r coordinator.Rebuild) error {
 	backup, err := cli.OpenBackup(cmd, cmd.Flags().Arg(0))
 	if err != nil {
 		return err
 	}
 	defer backup.Close()
-	backup.Unreadable = func(err *backupstore.FileError) { log.Warn("a stored file is not restored", "error", err) }
-	s, err := coordinator.Restore(cmd.Context(), backup, dir, log)
+	backup.Unreadable = func(err *backupstore.FileError) { r.Logger.Warn("a stored file is not restored", "error", err) }
+	s, err := coordinator.Restore(cmd.Context(), backup, r)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", backup.Path, err)
 	}
@@ -54,14 +53,16 @@ func newRecoverCommand() *cobra.Command {
 	return withDataFolder(&cobra.Command{
 		Use:   "recover --data DIR",
 		Short: "Continue with one node after most were lost",
-		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever: it cannot be undone.
+		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever, or with --new-keys after a node
+was stolen. It cannot be undone.
+
 The node keeps all changes and files that it has received. Those that only the lost nodes had are lost.
 
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster recover --data /var/lib/consort",
 		Args:    cobra.NoArgs,
-	}, func(cmd *cobra.Command, dir string, log *slog.Logger) error {
-		if err := coordinator.Recover(cmd.Context(), dir, new(net.Dialer).DialContext, log); err != nil {
+	}, func(cmd *cobra.Command, r coordinator.Rebuild) error {
+		if err := coordinator.Recover(cmd.Context(), r, new(net.Dialer).DialContext); err != nil {
 			return err
 		}
 		cmd.PrintErrf("This node is now a cluster of one.\n%s\n", nextSteps)
@@ -70,15 +71,20 @@ The command needs no server. Run it as the user of the coordinator. If it is int
 }
 
 // withDataFolder completes a command that changes the folder of --data.
-func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, string, *slog.Logger) error) *cobra.Command {
+func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, coordinator.Rebuild) error) *cobra.Command {
 	dir := cmd.Flags().String("data", "", "data `folder` of the coordinator (required)")
+	newKeys := cmd.Flags().Bool("new-keys", false, "also replace the SSH host key and cluster.key, after a theft")
 	_ = cmd.MarkFlagRequired("data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		log, err := newLogger(cmd.ErrOrStderr(), "text", "warn")
 		if err != nil {
 			return err
 		}
-		return run(cmd, *dir, log)
+		if err := run(cmd, coordinator.Rebuild{Dir: *dir, NewKeys: *newKeys, Logger: log}); err != nil || !*newKeys {
+			return err
+		}
+		cmd.PrintErrln("All keys of the cluster are new. docs/operators/recover.md lists the secrets that you must replace.")
+		return nil
 	}
 	return cmd
 }

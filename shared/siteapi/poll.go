@@ -31,6 +31,8 @@ type Enrolment struct {
 type SFTP struct {
 	Address string `json:"address"` // host:port
 	HostKey string `json:"hostKey"` // in the form of authorized_keys: "ssh-ed25519 AAAA…"
+	// HostKeyChanges lead from earlier host keys to this one; see FollowHostKey. Only the first server of a list has them.
+	HostKeyChanges string `json:"hostKeyChanges,omitempty"`
 }
 
 // PollRequest is the complete state of a site: what it offers, and which attempts it has.

@@ -64,7 +64,7 @@ func restore(t *testing.T, path, keyFile string, wantMissing int) *coordtest.Nod
 	}
 	defer backup.Close()
 	dir := filepath.Join(t.TempDir(), "data")
-	if s, err := coordinator.Restore(t.Context(), backup, dir, slog.New(slog.DiscardHandler)); err != nil || s.Missing != wantMissing {
+	if s, err := coordinator.Restore(t.Context(), backup, coordinator.Rebuild{Dir: dir, Logger: slog.New(slog.DiscardHandler)}); err != nil || s.Missing != wantMissing {
 		t.Fatalf("restore: %+v, %v; want %d missing files", s, err, wantMissing)
 	}
 	return coordtest.New(t, func(c *coordinator.Config) { c.Dir = dir })
