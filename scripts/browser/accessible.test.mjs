@@ -29,6 +29,7 @@ async function makeJobs() {
     "form of a sweep": `/codes/periodogram?from=${sweep.id}&min_period.vary=on&min_period.list=2,3&form.name=next`,
     "not found": "/nothing", "help": "/help/users/sweeps", "programs": "/programs",
     "sites": "/sites",
+    "users": "/admin/users", "group": "/admin/groups/users", "code of an operator": "/admin/codes/probe", "audit": "/admin/audit",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
 }
