@@ -37,6 +37,7 @@ const (
 	kindSiteSoftware = "site-software"
 	kindSiteFailing  = "site-failing"
 	kindSiteBlocked  = "site-blocked"
+	kindSiteTest     = "site-test"
 	kindCertificate  = "certificate"
 	kindBackup       = "backup"
 	kindCheck        = "check" // a check itself has failed
@@ -46,7 +47,7 @@ const (
 var worstFirst = []string{
 	cluster.KindLeader, cluster.KindState, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindDisk,
 	cluster.KindStore, kindCertificate, cluster.KindNode, kindSiteOffline, kindSiteDisk, kindSiteSoftware,
-	kindSiteFailing, kindSiteBlocked, cluster.KindFilesUnsafe, kindBackup,
+	kindSiteFailing, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindBackup,
 }
 
 // keepFor is how long the result of the checks is used again, so that pages stay quick with thousands of sites.

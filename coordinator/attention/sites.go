@@ -55,6 +55,7 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 		}
 		if !paused {
 			lines = append(lines, failing[site.Name]...)
+			lines = append(lines, testLines(site)...)
 		}
 	}
 	return lines, counts, err
@@ -62,14 +63,18 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 
 // isPaused reports whether a site takes no jobs on purpose.
 func (s *Service) isPaused(site *state.Site, status *sites.Status) bool {
-	return site.ClosedUs > 0 || strings.HasPrefix(status.Problem, siteapi.ProblemDrained)
+	return site.ClosedUs > 0 || strings.HasPrefix(status.Problem, siteapi.ProblemDrained) || s.isInDowntime(site)
+}
+
+func (s *Service) isInDowntime(site *state.Site) bool {
+	return site.DowntimeAt(s.cfg.Now().UnixMicro()) != nil
 }
 
 // offlineLines returns the line of a site that is not online, if it needs one. A paused site needs it only if jobs are
-// there.
+// there, and never in a planned downtime.
 func (s *Service) offlineLines(site *state.Site, paused bool) []userapi.Attention {
 	silence, offline := s.cfg.Presence.Offline(site.Name, s.cfg.Now().Sub(time.UnixMicro(site.EnrolledUs)))
-	if !offline {
+	if !offline || s.isInDowntime(site) {
 		return nil
 	}
 	jobs := len(s.cfg.State.OpenAttempts(site.Name))
@@ -111,6 +116,28 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 		return nil
 	}
 	return []userapi.Attention{line}
+}
+
+// testLines returns a line for each code whose test has not passed at a site.
+func testLines(site *state.Site) (lines []userapi.Attention) {
+	add := func(ref, urgency, verb, effect string) {
+		code, version, _ := strings.Cut(ref, "@")
+		lines = append(lines, userapi.Attention{
+			Kind: kindSiteTest, Urgency: urgency, Site: site.Name, Code: code, Link: "/sites?q=" + site.Name,
+			Title: fmt.Sprintf("the test of %s %s %s at site %s", code, version, verb, site.Name), Effect: effect,
+			Action: fmt.Sprintf(`"consort site status %s" has the reason. After a repair: "consort site test %[1]s".`,
+				site.Name),
+		})
+	}
+	for _, ref := range site.FailedTests {
+		add(ref, userapi.Now, "fails",
+			"Its jobs go to other sites. If there is none, they run there, and their users are warned.")
+	}
+	for _, ref := range site.DifferingTests {
+		add(ref, userapi.Soon, "differs",
+			"It returns other values than its author expects. Jobs run there, and their users are warned.")
+	}
+	return lines
 }
 
 // oneLine returns the start of a text from a site, without line breaks.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/siteapi"
 )
 
 // MaxShare is the greatest share of a group.
@@ -89,6 +90,8 @@ func fairGroup(owner string, u *User, group func(name string) *Group) (name stri
 	switch {
 	case owner == "":
 		names = []string{GroupAnonymous}
+	case owner == siteapi.TestOwner: // no budget pays for tests, or stops them
+		names = []string{owner}
 	case len(names) == 0:
 		names = []string{GroupUsers}
 	}

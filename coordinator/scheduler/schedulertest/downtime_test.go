@@ -2,6 +2,7 @@ package schedulertest
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +20,23 @@ func wantNoLease(w *coordtest.World, s *coordtest.Site, why string) {
 	w.T.Helper()
 	if r := s.Poll(1, 5); len(r.Leases) != 0 {
 		w.T.Fatalf("%s got job %s, but %s", s.Site, r.Leases[0].Job, why)
+	}
+}
+
+// wantAttention checks the kinds of what needs attention at the site paris.
+func wantAttention(w *coordtest.World, kinds string) {
+	w.T.Helper()
+	time.Sleep(2 * time.Second) // the answer is kept for a second
+	var list userapi.AttentionList
+	w.JSON(coordtest.Operator, "/attention", &list)
+	var got []string
+	for _, line := range list.Attention {
+		if line.Site == "paris" {
+			got = append(got, line.Kind)
+		}
+	}
+	if strings.Join(got, " ") != kinds {
+		w.T.Errorf("paris needs attention for %q, want %q", got, kinds)
 	}
 }
 
@@ -45,9 +63,11 @@ func TestDowntime(t *testing.T) {
 
 		time.Sleep(21 * time.Minute) // the agent is switched off
 		w.WantReason(late, "paris: it is in a planned downtime", "(new disks)")
+		wantAttention(w, "")
 		w.Run("trial", "EXECUTIONDURATION", "1")
 		wantNoLease(w, w.Site, "it is in its downtime")
 		time.Sleep(10 * time.Minute)
+		wantAttention(w, "site-offline")
 		w.TakeLeaseOf(long)
 	})
 }

@@ -135,6 +135,7 @@ func TestBrokenModule(t *testing.T) {
 		takeTest(w, "2").Fail(definition.ClassSiteConfig, "no module fftw", siteapi.Facts{})
 		failed := waitOutcome(w, definition.Failed)
 		w.WantWords(failed.Message, "sun: no module fftw")
+		wantAttention(w, "site-test")
 
 		w.Site.Complete(w.Run("trial")) // other codes are not affected
 		lyon.Poll(1, 2)
@@ -153,6 +154,7 @@ func TestBrokenModule(t *testing.T) {
 		time.Sleep(time.Hour)
 		returnPeriod(takeTest(w, "2"), "11")
 		waitOutcome(w, definition.Passed)
+		wantAttention(w, "")
 		lyon.Poll(1, 2)
 		w.TakeLeaseOf(w.Run("tested"))
 	})
@@ -189,6 +191,19 @@ func checkWhoSees(w *coordtest.World, job string) {
 	lacks(coordtest.Bob, "/codes/tested", `"name":"tested"`, "test fails", "fftw", "lyon")
 	send(w, http.MethodPut, "/access", object{"kind": "definition", "name": "tested"}, 204)
 	send(w, http.MethodPut, "/access", object{"kind": "site", "name": "lyon"}, 204)
+}
+
+// TestBudgetStopsNoTest: the budget of all users is used up, and tests still run.
+func TestBudgetStopsNoTest(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		budget := object{"after": "2000-01", "before": "2001-01", "coreHours": 0} // simulated time begins in 2000
+		send(w, http.MethodPut, "/groups/users/budget", budget, http.StatusNoContent)
+		w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN")
+		wantNoLease(w, w.Site, "the budget is used up")
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{})
+		takeTest(w, "2")
+	})
 }
 
 // TestOldAgent: an agent that does not know [[test]] gets no job of such a code, and other jobs as before.

@@ -270,7 +270,7 @@ func (l *listing) addCodes(p *listPage, sites []userapi.SiteStatus) {
 func newCell(code userapi.SiteCode, runsTests bool) cell {
 	switch {
 	case code.Outcome != "":
-		c := cell{Badge: outcomeBadges[code.Outcome], Text: code.Version + ", " + age(code.Tested) + " ago"}
+		c := cell{Badge: outcomeBadges[code.Outcome], Text: age(code.Tested) + " ago, version " + code.Version}
 		if !code.Running.IsZero() {
 			c.Text += "; runs again"
 		}
