@@ -69,7 +69,7 @@ func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQ
 		return usagetext.WriteCSV(a.Out, sums)
 	}
 	if len(sums.Rows) == 0 {
-		a.notify("Of %s, none matches and has ended.", sums.Of)
+		a.notify("No job that has ended matches, among %s.", sums.Of)
 		return nil
 	}
 
