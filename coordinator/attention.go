@@ -24,6 +24,7 @@ func (s *Server) buildAttention(guard *auth.Guard) {
 func (s *Server) checks() []attention.Check {
 	return []attention.Check{
 		{Name: "time", Find: s.checkTime},
+		{Name: "budgets", Find: s.usage.Attention},
 	}
 }
 

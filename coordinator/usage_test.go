@@ -146,6 +146,7 @@ func TestBudgetLetsJobsWait(t *testing.T) {
 			t.Fatalf("a job has started above the budget: %+v", leases)
 		}
 		w.WantReason(waiting, "the group radio has used up its budget of 10 core hours", "an operator raises the budget")
+		w.WantWords(w.change(http.StatusOK, "GET /attention", ""), `"kind":"budget"`, `"group":"radio"`)
 		w.spend(coordtest.Bob, w.lyon, 1)
 		w.WantPhase(running, "EXECUTING")
 		attempt.Commit(halfBusy(1), coordtest.MainOutput("42"))

@@ -83,9 +83,11 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // key identifies a line.
-type key struct{ kind, site, node, code string }
+type key struct{ kind, site, node, code, group string }
 
-func keyOf(line *userapi.Attention) key { return key{line.Kind, line.Site, line.Node, line.Code} }
+func keyOf(line *userapi.Attention) key {
+	return key{line.Kind, line.Site, line.Node, line.Code, line.Group}
+}
 
 // problems has the lines that are not over.
 type problems map[key]*problem

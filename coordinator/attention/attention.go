@@ -139,7 +139,7 @@ func sorted(lines []userapi.Attention) []userapi.Attention {
 	}
 	slices.SortStableFunc(lines, func(a, b userapi.Attention) int {
 		return cmp.Or(cmp.Compare(rank(&a), rank(&b)), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Site, b.Site),
-			cmp.Compare(a.Node, b.Node), cmp.Compare(a.Code, b.Code))
+			cmp.Compare(a.Node, b.Node), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Group, b.Group))
 	})
 	return lines
 }

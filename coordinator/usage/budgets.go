@@ -76,14 +76,28 @@ func (s *Service) Budgets(ctx context.Context, p auth.Principal) (found []userap
 	return found, err
 }
 
-// UsedUp returns the budgets for which jobs have to wait now.
-func (s *Service) UsedUp() (found []userapi.Budget, err error) {
+// Attention returns a line for each group and site whose jobs have to wait for a budget.
+func (s *Service) Attention(context.Context) (lines []userapi.Attention, err error) {
 	month := state.MonthOf(s.Now())
-	err = s.State.View(func(v *state.View) error {
-		found, err = s.findBudgets(v, func(_ string, b *state.Budget) bool { return b.UsedUp && b.Covers(month) })
-		return err
-	})
-	return found, err
+	for _, g := range s.State.Accounts().Groups() {
+		seen := map[string]bool{} // periods can overlap
+		for _, b := range g.Budgets {
+			if !b.UsedUp || !b.Covers(month) || seen[b.Site] {
+				continue
+			}
+			seen[b.Site] = true
+			effect := "Its new jobs wait until that period ends. Running jobs continue."
+			if b.Site != "" {
+				effect = "Its new jobs run only at other sites until that period ends. Running jobs continue."
+			}
+			lines = append(lines, userapi.Attention{
+				Kind: "budget", Urgency: userapi.Soon, Group: g.Name, Site: b.Site, Title: UsedUpText(g.Name, b), Effect: effect,
+				Action: "Decide whether the group gets more. Operators raise a budget with consort budget set.",
+				Link:   "/usage#budgets",
+			})
+		}
+	}
+	return lines, nil
 }
 
 func (s *Service) findBudgets(v *state.View, wanted func(string, *state.Budget) bool) ([]userapi.Budget, error) {

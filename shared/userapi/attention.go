@@ -11,18 +11,19 @@ const (
 	Soon = "soon" // they will suffer if nobody acts
 )
 
-// Attention is a problem about which an operator or the administrator of a site should do something. Kind, site, node
-// and code identify it.
+// Attention is a problem about which an operator or the administrator of a site should do something. Kind, site, node,
+// code and group identify it.
 type Attention struct {
 	Kind    string `json:"kind"`    // such as site-offline; docs/reference/metrics.md has the list
 	Urgency string `json:"urgency"` // now, soon
 	Site    string `json:"site,omitempty"`
 	Node    string `json:"node,omitempty"`
 	Code    string `json:"code,omitempty"` // name of a definition
-	Title   string `json:"title"`          // what is wrong
-	Effect  string `json:"effect"`         // what follows from it, in sentences
-	Action  string `json:"action"`         // what to do, in sentences
-	Link    string `json:"link"`           // path of a web page that helps
+	Group   string `json:"group,omitempty"`
+	Title   string `json:"title"`  // what is wrong
+	Effect  string `json:"effect"` // what follows from it, in sentences
+	Action  string `json:"action"` // what to do, in sentences
+	Link    string `json:"link"`   // path of a web page that helps
 }
 
 // AttentionList is the answer to GET /api/v1/attention.
