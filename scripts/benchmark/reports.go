@@ -99,6 +99,7 @@ func (f *folder) fillWithUse(ctx context.Context, jobs int) error {
 var reportPages = []string{
 	"/jobs", "/usage?by=group", "/usage?by=user", "/usage?by=code", "/usage?by=site",
 	"/usage?by=site&of=group:group1", "/usage?by=site&of=user:user1", "/usage?by=user&of=site:site1", "/admin",
+	"/sites",
 }
 
 // measureReportPages requests the pages in turns.
