@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"time"
 
 	"consort/coordinator/attention"
 	"consort/coordinator/auth"
@@ -43,6 +44,9 @@ func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {
 // ownLines returns what needs attention and only this node knows. It tells the others.
 func (s *Server) ownLines() []userapi.Attention {
 	lines := attention.CertificateLines(s.identity.Node, s.certificates(), s.cfg.WallClock())
+	if free, problem := s.disk(); problem == "" {
+		lines = append(lines, s.diskTrend.Lines(s.identity.Node, free, time.Now())...)
+	}
 	return append(lines, s.notices.Attention()...)
 }
 

@@ -68,6 +68,7 @@ type Server struct {
 	nodeIdentity  *pki.Identity
 	tls           *tls.Config // of HTTPS; nil without tls_cert
 	endedAttempts *attention.Attempts
+	diskTrend     attention.DiskTrend
 	attention     *attention.Service
 
 	hub      *watch.Hub

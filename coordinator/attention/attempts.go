@@ -21,7 +21,7 @@ const (
 	// manyFailures is how many jobs of a code must fail in a row because of a site. One job can have bad luck.
 	manyFailures = 3
 	// forgetAfter is how long the last failure counts.
-	forgetAfter = 24 * time.Hour
+	forgetAfter = day
 )
 
 // Attempts learns from the ends of attempts. All nodes see them, so a new leader knows the same. Only the leader counts

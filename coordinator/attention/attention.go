@@ -5,6 +5,7 @@
 //	sites.go      sites that are silent or take no jobs
 //	attempts.go   how attempts end, and sites at which they fail
 //	upkeep.go     backups and certificates
+//	disk.go       when the disk of a node will be full
 //	alerts.go     the log, mails and webhooks
 //	metrics.go    metrics about lines, jobs and sites
 //
@@ -47,7 +48,7 @@ const (
 var worstFirst = []string{
 	cluster.KindLeader, cluster.KindState, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindDisk,
 	cluster.KindStore, kindCertificate, cluster.KindNode, kindSiteOffline, kindSiteDisk, kindSiteSoftware,
-	kindSiteFailing, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindBackup,
+	kindSiteFailing, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindDiskTrend, kindBackup,
 }
 
 // keepFor is how long the result of the checks is used again, so that pages stay quick with thousands of sites.
@@ -231,7 +232,7 @@ func checkedAtNodes(nodes *userapi.Cluster) []string {
 	}
 	add("leader", cluster.KindLeader)
 	add("nodes", cluster.KindNode, cluster.KindVoters)
-	add("disks", cluster.KindDisk)
+	add("disks", cluster.KindDisk, kindDiskTrend)
 	add("equal states", cluster.KindState)
 	if nodes.Files != nil {
 		add("copies of files", cluster.KindStore, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindFilesUnsafe)
@@ -258,7 +259,6 @@ func (s *Service) federation(f *findings, nodes *userapi.Cluster) (*Federation, 
 
 // roughly returns a duration in one unit, rounded down.
 func roughly(d time.Duration) string {
-	const day = 24 * time.Hour
 	switch {
 	case d >= 2*day:
 		return fmt.Sprintf("%d days", d/day)

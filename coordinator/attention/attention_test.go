@@ -90,6 +90,27 @@ func TestBackupLines(t *testing.T) {
 	}
 }
 
+func TestDiskTrend(t *testing.T) {
+	for _, c := range []struct {
+		hours, gibAnHour int
+		want             string
+	}{
+		{23, 20, ""}, {24, 20, "the disk of node a will be full in about 1 d 2 h"}, {48, 1, ""}, {48, -1, ""},
+		{720, 1, ""}, {880, 1, "the disk of node a will be full in about 5 days"},
+	} {
+		trend, got := new(DiskTrend), ""
+		for hour := range c.hours + 1 {
+			got = ""
+			for _, line := range trend.Lines("a", uint64(1000-hour*c.gibAnHour)<<30, now.Add(time.Duration(hour)*time.Hour)) {
+				got += line.Title
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
 func TestWorstFirst(t *testing.T) {
 	var got []string
 	for _, line := range sorted([]userapi.Attention{

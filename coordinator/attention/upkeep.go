@@ -15,8 +15,8 @@ const (
 	// oldBackup leaves room for one failure of a nightly backup.
 	oldBackup = 50 * time.Hour
 	// A certificate needs attention soon, or now, if it ends within these times.
-	certificateSoon = 14 * 24 * time.Hour
-	certificateNow  = 3 * 24 * time.Hour
+	certificateSoon = 14 * day
+	certificateNow  = 3 * day
 )
 
 // checkBackup returns a line if the last backup is old or incomplete. A federation without any backup has as much time
