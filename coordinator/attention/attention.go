@@ -27,7 +27,6 @@ import (
 	"consort/coordinator/notify"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
-	"consort/shared/config"
 	"consort/shared/userapi"
 )
 
@@ -216,14 +215,14 @@ func (s *Service) Overview(ctx context.Context, p auth.Principal) (*Overview, er
 		}
 		return o, nil
 	}
-	o.Checked = append(checkedAtNodes(nodes), f.checked...)
+	o.Checked = append(s.checkedAtNodes(nodes), f.checked...)
 	var err error
 	o.Federation, err = s.federation(f, nodes)
 	return o, err
 }
 
 // checkedAtNodes returns what the nodes have checked without finding a problem.
-func checkedAtNodes(nodes *userapi.Cluster) []string {
+func (s *Service) checkedAtNodes(nodes *userapi.Cluster) []string {
 	checked := []string{}
 	add := func(name string, kinds ...string) {
 		if !slices.ContainsFunc(nodes.Attention, func(l userapi.Attention) bool { return slices.Contains(kinds, l.Kind) }) {
@@ -238,7 +237,9 @@ func checkedAtNodes(nodes *userapi.Cluster) []string {
 		add("copies of files", cluster.KindStore, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindFilesUnsafe)
 	}
 	add("certificates", kindCertificate)
-	add("mail", notify.KindMail)
+	if s.cfg.Notices.HasMailServer() {
+		add("mail", notify.KindMail)
+	}
 	return checked
 }
 
@@ -263,11 +264,11 @@ func roughly(d time.Duration) string {
 	case d >= 2*day:
 		return fmt.Sprintf("%d days", d/day)
 	case d >= 2*time.Hour:
-		d = d.Truncate(time.Hour)
-	case d >= time.Minute:
-		d = d.Truncate(time.Minute)
+		return fmt.Sprintf("%d h", d/time.Hour)
+	case d >= 2*time.Minute:
+		return fmt.Sprintf("%d min", d/time.Minute)
 	}
-	return config.Duration(max(time.Second, d.Truncate(time.Second))).Text()
+	return fmt.Sprintf("%d s", d/time.Second)
 }
 
 func dateText(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

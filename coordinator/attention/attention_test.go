@@ -95,7 +95,7 @@ func TestDiskTrend(t *testing.T) {
 		hours, gibAnHour int
 		want             string
 	}{
-		{23, 20, ""}, {24, 20, "the disk of node a will be full in about 1 d 2 h"}, {48, 1, ""}, {48, -1, ""},
+		{23, 20, ""}, {24, 20, "the disk of node a will be full in about 26 h"}, {48, 1, ""}, {48, -1, ""},
 		{720, 1, ""}, {880, 1, "the disk of node a will be full in about 5 days"},
 	} {
 		trend, got := new(DiskTrend), ""

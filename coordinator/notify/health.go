@@ -49,6 +49,9 @@ func (h *health) tried(notify string, err error) {
 	h.tries.WithLabelValues(notify, outcome).Inc()
 }
 
+// HasMailServer reports whether a mail server is configured.
+func (s *Service) HasMailServer() bool { return s.cfg.Mail != nil }
+
 // Attention returns a line while this node cannot send mails. A webhook that fails is a problem of its user.
 func (s *Service) Attention() []userapi.Attention {
 	failure := s.health.mailFailure.Load()

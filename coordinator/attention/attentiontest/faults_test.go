@@ -1,6 +1,7 @@
 package attentiontest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -82,7 +84,8 @@ func TestThreeBadSites(t *testing.T) {
 			t.Errorf("the status has %+v and the problems of nodes %q", status.Attention, status.Problems)
 		}
 		coordtest.CheckHas(t, get(n, coordtest.Operator, "/admin").Text(), "3 things need your attention",
-			"Site island has not answered for", "1 job was there", "The disk of site valley is full",
+			"Site island has not answered for", "1 job was there", `href="/site/island"`,
+			"The disk of site valley is full",
 			"The software of trial is broken at site ridge", "the module &lt;b&gt;gcc/12&lt;/b&gt; cannot be loaded")
 		for _, title := range []string{"site island has not", "the disk of site valley", "the software of trial"} {
 			if got := log.with(`WARN msg="needs attention: ` + title); len(got) != 1 {
@@ -332,5 +335,28 @@ func TestAlertsByMail(t *testing.T) {
 			m.To[0] != "bob@example.org" || strings.Contains(m.Body, "island") {
 			t.Errorf("mail %+v, want %q, and nothing about other sites", m, want)
 		}
+	}
+}
+
+// TestLinksOfLines checks that the pages and sections of the manual exist to which lines link.
+func TestLinksOfLines(t *testing.T) {
+	n := coordtest.New(t)
+	files, err := filepath.Glob("../*.go")
+	check(t, err)
+	link := regexp.MustCompile(`help ?\+ ?"([^"]+)"|Link: +"(/help/[^"]+)"`)
+	links := 0
+	for _, file := range append(files, "../../attention.go", "../../cluster/problems.go", "../../notify/health.go") {
+		source, err := os.ReadFile(file)
+		check(t, err)
+		for _, found := range link.FindAllStringSubmatch(string(source), -1) {
+			path, section, _ := strings.Cut(cmp.Or(found[2], "/help/operators/troubleshooting#"+found[1]), "#")
+			if a := n.Get(path); a.Status != http.StatusOK || section != "" && !strings.Contains(a.Text(), `id="`+section+`"`) {
+				t.Errorf("%s links to %s#%s, which does not exist", file, path, section)
+			}
+			links++
+		}
+	}
+	if links < 20 {
+		t.Errorf("only %d links were found", links)
 	}
 }

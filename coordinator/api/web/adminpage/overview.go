@@ -34,6 +34,7 @@ type overview struct {
 
 type line struct {
 	State, Urgency, Title, Effect, Action, URL string
+	Site, SiteURL                              string
 	First                                      bool
 }
 
@@ -83,7 +84,7 @@ func newOverview(found *attention.Overview, root string, all bool) *overview {
 	for i, l := range lines {
 		shown := line{
 			State: "warn", Urgency: "Soon", Title: strings.TrimSuffix(page.Sentence(l.Title), "."), Effect: l.Effect,
-			Action: l.Action, URL: root + l.Link, First: i == 0,
+			Action: l.Action, URL: root + l.Link, First: i == 0, Site: l.Site, SiteURL: root + "/site/" + l.Site,
 		}
 		if l.Urgency == userapi.Now {
 			shown.State, shown.Urgency = "bad", "Now"
