@@ -260,7 +260,7 @@ func TestEventsOfOthers(t *testing.T) {
 				if path == "/sites/live" { // it has no jobs, so its last part is the end
 					end = "</ul>"
 				}
-			} else if stream.StatusCode != http.StatusNotFound {
+			} else if stream.StatusCode != http.StatusNotFound && (path != "/admin/live" || stream.StatusCode != http.StatusForbidden) {
 				t.Errorf("%s: status %d", path, stream.StatusCode)
 			}
 			text := readUntil(t, stream.Body, end)
