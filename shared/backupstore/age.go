@@ -24,11 +24,17 @@ type Recipients struct {
 // ParseRecipients reads public keys of age.
 func ParseRecipients(texts []string) (r Recipients, err error) {
 	for _, text := range texts {
+		//lint:ignore SA1019 age prefers post-quantum keys, but the age-keygen of Debian 12 cannot make them
 		keys, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil || len(keys) != 1 { // the text is not shown, because it could be a secret key
 			return r, errors.New(`expected a public key of age, which begins with age1; "age-keygen -y FILE" prints it`)
 		}
 		r.texts, r.keys = append(r.texts, strings.TrimSpace(text)), append(r.keys, keys[0])
+	}
+	if len(r.keys) > 0 {
+		if _, err := age.Encrypt(io.Discard, r.keys...); err != nil { // such as post-quantum keys together with others
+			return r, err
+		}
 	}
 	r.texts = slices.Compact(slices.Sorted(slices.Values(r.texts)))
 	return r, nil

@@ -78,7 +78,7 @@ func wantResult(t *testing.T, n *coordtest.Node, path, want string) {
 }
 
 func newBackupKey(t *testing.T) (public, file string) {
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,6 +205,8 @@ func TestFolderOfBackupsIsProtected(t *testing.T) {
 	w.nightly.want(1, "are encrypted to "+public, save, encrypted)
 	w.nightly.want(1, "has other files", save, filepath.Dir(write(t, filepath.Join(t.TempDir(), "thesis.tex"), "")))
 	w.nightly.want(2, "public key of age", save, plain, "--encrypt-to", "backup.key")
+	const classic = "age1wcqjykv90raejjcrtud0ss29thektgq3yg76tcql0ykkg2m2xcmqucyg70"
+	w.nightly.want(2, "post-quantum", save, t.TempDir(), "--encrypt-to", public, "--encrypt-to", classic)
 	w.nightly.want(2, "needs --incremental", "cluster backup --keep 3", filepath.Join(plain, "whole"))
 	newWorld(t).operator.want(1, "another cluster", save, plain)
 
