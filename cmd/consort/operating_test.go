@@ -122,8 +122,10 @@ func (o *operator) addProxyAndUpgrade() {
 	o.retry("you", o.block("transfer"))
 }
 
+// wantThreeNodes waits until only the site can need attention. Its agent runs only during runJob.
 func (o *operator) wantThreeNodes() {
-	o.retry("you", "{\n"+o.block("check")+"\n} >check && ! grep Attention check && test $(grep -c ' same$' check) = 3")
+	o.retry("you", "{\n"+o.block("check")+"\n} >check && ! grep Attention check | grep -v 'site meudon has not answered' && "+
+		"test $(grep -c ' same$' check) = 3")
 }
 
 const enrolSite = `consort site add meudon | sed '$d; s/--token-file - .*/--token-file - --batch local/' | sh
