@@ -60,7 +60,6 @@ type listPage struct {
 	Word   string // Site or Code
 	Search search
 	Rows   []entry
-	Help   string // below /help
 }
 
 func (h *Handlers) sendList(c *fiber.Ctx, f *form, tab string, content listPage) error {
@@ -80,7 +79,7 @@ func (h *Handlers) showRules(c *fiber.Ctx, f *form) error {
 	if err != nil {
 		return err
 	}
-	content := listPage{Word: "Restricted", Help: "operators/access"}
+	content := listPage{Word: "Restricted"}
 	for i, e := range append(codes, sites...) {
 		if e.Title = siteKind.word; i < len(codes) {
 			e.Title = codeKind.word

@@ -39,7 +39,7 @@ func (h *Handlers) showCodes(c *fiber.Ctx, f *form) error {
 	if err != nil {
 		return err
 	}
-	return h.sendList(c, f, "codes", listPage{Word: "Code", Rows: rows, Help: "authors/publishing"})
+	return h.sendList(c, f, "codes", listPage{Word: "Code", Rows: rows})
 }
 
 func (h *Handlers) showCode(c *fiber.Ctx, f *form) error {

@@ -40,7 +40,7 @@ func (h *Handlers) showSites(c *fiber.Ctx, f *form) error {
 	if err != nil {
 		return err
 	}
-	return h.sendList(c, f, "sites", listPage{Word: "Site", Rows: rows, Help: "sites/join"})
+	return h.sendList(c, f, "sites", listPage{Word: "Site", Rows: rows})
 }
 
 func (h *Handlers) showSite(c *fiber.Ctx, f *form) error {
