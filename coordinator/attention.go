@@ -41,7 +41,7 @@ func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {
 	}}, nil
 }
 
-// ownLines returns what needs attention and only this node knows. It tells the others.
+// ownLines returns what needs attention and only this node knows. It sends that to the others.
 func (s *Server) ownLines() []userapi.Attention {
 	lines := attention.CertificateLines(s.identity.Node, s.certificates(), s.cfg.WallClock())
 	if free, problem := s.disk(); problem == "" {

@@ -63,7 +63,7 @@ func (s *Server) openFileStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// takeOwnEvents passes on the events about files and ended attempts, for which nobody waits. It returns the others.
+// takeOwnEvents passes on the events about files and ended attempts, for which no request waits. It returns the others.
 func (s *Server) takeOwnEvents(events []state.Event) []state.Event {
 	others := make([]state.Event, 0, len(events))
 	for _, e := range events {

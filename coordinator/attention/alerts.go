@@ -144,7 +144,7 @@ type recipient struct {
 	next   time.Time // of the next message
 }
 
-// news returns the message that tells the recipient the current lines, or nil if it knows them.
+// news returns the message with the current lines for the recipient, or nil if it knows them.
 func (r *recipient) news(lines []userapi.Attention) *notify.Alert {
 	alert := &notify.Alert{ID: rand.Text(), Open: lines, New: []userapi.Attention{}}
 	over := maps.Clone(r.told)

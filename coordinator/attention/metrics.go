@@ -13,7 +13,7 @@ import (
 const (
 	// maxNamed is how many series of each kind of line name their site or node.
 	maxNamed = 20
-	// others stands for the remaining sites and nodes. It cannot be the name of a site.
+	// others is the label of the remaining sites and nodes. It cannot be the name of a site.
 	others = "(others)"
 )
 

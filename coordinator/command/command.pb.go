@@ -4773,7 +4773,7 @@ func (*CountStoredUse) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
-// SetBudget gives a group a budget. It replaces the one with the same site and period.
+// SetBudget gives a group a budget. It replaces a budget with the same site and period.
 type SetBudget struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -6659,7 +6659,7 @@ func (x *CancelDowntime) GetStartUs() int64 {
 	return 0
 }
 
-// Announcement is a text for all users. As a command, it replaces the one before; an empty text removes that.
+// Announcement is a text for all users. As a command, it replaces the earlier text; an empty text removes that.
 type Announcement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`                       // at most 500 bytes

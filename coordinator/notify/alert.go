@@ -12,7 +12,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// Alert tells a user how the problems have changed that need the user's attention. All lists have the worst first.
+// Alert reports to a user how the problems have changed that need the user's attention. All lists have the worst first.
 type Alert struct {
 	ID   string              `json:"-"`
 	New  []userapi.Attention `json:"new"`  // begun, or more urgent, since the last alert

@@ -14,7 +14,7 @@ import (
 	"consort/coordinator/state"
 )
 
-// PlanDowntime adds a downtime to a site, or changes the one with the same start. A zero start is now.
+// PlanDowntime adds a downtime to a site, or changes its downtime with the same start. A zero start is now.
 func (s *Service) PlanDowntime(
 	ctx context.Context, p auth.Principal, site string, start, end time.Time, reason string,
 ) error {
@@ -77,7 +77,7 @@ func (s *Service) Announce(ctx context.Context, p auth.Principal, text string, u
 	return s.propose(ctx, p, a)
 }
 
-// Announcement returns what the operators tell everybody now. It is nil if there is nothing, or if the state cannot be
+// Announcement returns the current text of the operators for all users. It is nil if there is nothing, or if the state cannot be
 // read: the page that reports such an error has no announcement.
 func (s *Service) Announcement() (a *command.Announcement) {
 	err := s.cfg.State.View(func(v *state.View) (err error) {

@@ -116,7 +116,7 @@ func (t *tx) deleteTestJobs(run *TestRun) {
 	}
 }
 
-// listOutcome replaces the last outcome in the lists of the site by that of a run, which may be nil.
+// listOutcome replaces the last outcome in the lists of the site by the outcome of a run, which may be nil.
 func (t *tx) listOutcome(r *SiteTest, run *TestRun) {
 	s := t.site(r.Site)
 	if s == nil || r.Last.GetOutcome() == run.GetOutcome() && r.Last.GetVersion() == run.GetVersion() {

@@ -124,7 +124,7 @@ func (y *YearOfUse) between(after, before Month) iter.Seq2[Month, *Sum] {
 type SumQuery struct {
 	Only          Names
 	By            []Dimension // whose names are needed, besides those of Only
-	After, Before Month       // the first month, and the one after the last
+	After, Before Month       // the first month, and the month after the last
 }
 
 // table returns the table in which the query has to read least.

@@ -19,7 +19,7 @@ const (
 	maxCoreHours = 1e11
 )
 
-// SetBudget gives a group a budget. It replaces the one with the same site and period.
+// SetBudget gives a group a budget. It replaces a budget with the same site and period.
 func (s *Service) SetBudget(ctx context.Context, p auth.Principal, group string, b userapi.SetBudget) error {
 	return s.changeBudget(ctx, p, b, &command.SetBudget{Group: group, Site: b.Site})
 }

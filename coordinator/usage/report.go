@@ -24,7 +24,7 @@ const (
 	byMonth = "month"
 	maxRows = 200_000
 
-	// HiddenCode stands for the codes of a group that one of its members may not read.
+	// HiddenCode replaces the names of the codes of a group that one of its members may not read.
 	HiddenCode = "(hidden)"
 )
 

@@ -129,7 +129,7 @@ func measureReportPages(ctx context.Context, b *bench, s *server, jobs int) erro
 	return nil
 }
 
-// measureCounting compares the CPU time for the sums with that of coordinator and agent for a whole job.
+// measureCounting compares the CPU time for the sums with what coordinator and agent need for a whole job.
 func measureCounting(ctx context.Context, b *bench) error {
 	without, err := applyJobs(b, command.LevelOperations-1)
 	if err != nil {

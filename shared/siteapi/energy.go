@@ -6,7 +6,7 @@ import "fmt"
 type Energy struct {
 	WattsPerCore float64 `json:"wattsPerCore"`          // with its share of the memory
 	WattsPerGPU  float64 `json:"wattsPerGpu,omitempty"` // 0: the energy of jobs with GPUs is unknown
-	PUE          float64 `json:"pue"`                   // energy of the computing centre, divided by that of its computers
+	PUE          float64 `json:"pue"`                   // energy of the computing centre, divided by its computers' energy
 	GramsPerKWh  float64 `json:"gramsPerKwh"`           // CO2e of the electricity
 }
 

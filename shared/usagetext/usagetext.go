@@ -15,7 +15,7 @@ const Method = "Energy is estimated, not measured: (core hours × W per core + G
 	"and GPUs that were reserved, busy or not. CO₂e is energy × g per kWh. Each site states these factors in its " +
 	"policy; without them, the result is unknown. Storage, network and the making of the hardware are left out."
 
-// Unknown stands for a number that is not known.
+// Unknown is the text of a number that is not known.
 const Unknown = "unknown"
 
 // Hours returns a number of hours: whole ones from 100 on, and three digits below that.

@@ -8,7 +8,7 @@ import (
 // Values of Attention.Urgency.
 const (
 	Now  = "now"  // jobs or data suffer
-	Soon = "soon" // they will suffer if nobody acts
+	Soon = "soon" // they will suffer without an action
 )
 
 // Attention is a problem about which an operator or the administrator of a site should do something. Kind, site, node,

@@ -95,7 +95,7 @@ func (c *Client) SiteStatus(ctx context.Context, search, cursor string) (*SiteSt
 	return list, c.getJSON(ctx, "/site-status", url.Values{"search": {search}, "cursor": {cursor}}, list)
 }
 
-// PlanDowntime adds a downtime to a site, or changes the one with the same start.
+// PlanDowntime adds a downtime to a site, or changes its downtime with the same start.
 func (c *Client) PlanDowntime(ctx context.Context, site string, d Downtime) error {
 	return c.sendJSON(ctx, http.MethodPut, "/sites/"+url.PathEscape(site)+"/downtime", d, nil)
 }

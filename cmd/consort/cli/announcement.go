@@ -15,7 +15,7 @@ func (a *App) announcementCommand() *cobra.Command {
 	var remove bool
 	cmd := command("announcement [TEXT]", "Read or set the notice that all users see on every page",
 		`Print the announcement of the operators. With TEXT, set it: every web page shows it, also before a login. It replaces
-the one before. Only operators can set and remove it.`,
+the earlier text. Only operators can set and remove it.`,
 		`  consort announcement
   consort announcement "The archive is slow today" --until 12h
   consort announcement --remove`,

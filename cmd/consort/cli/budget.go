@@ -50,7 +50,7 @@ func (a *App) budgetSetCommand() *cobra.Command {
 	var b userapi.SetBudget
 	var hours string
 	cmd := command("set GROUP", "Give a group a budget",
-		`Give a group a budget. It replaces the one with the same site and period. What the group has used in the period so far
+		`Give a group a budget. It replaces a budget with the same site and period. What the group has used in the period so far
 counts. Only operators can do this.`,
 		`  consort budget set radio --core-hours 700000 --after 2026-10-01 --before 2027-04-01
   consort budget set radio --core-hours 50000 --after 2026-10-01 --before 2027-04-01 --site meudon`,

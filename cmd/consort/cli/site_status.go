@@ -143,7 +143,7 @@ of the site can do this.`,
 	flags.StringVar(&start, "start", "", "`time` of the start, or how long until then, such as 2d (default: now)")
 	flags.StringVar(&end, "end", "", "`time` of the end, or the length, such as 12h")
 	flags.StringVar(&reason, "reason", "", "`text` for users")
-	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, the one with --start")
+	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, --start chooses it")
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
