@@ -21,6 +21,8 @@ func (t *tx) announce(c *command.Announcement) *command.Result {
 		return refuse(command.Result_TOO_LARGE, "the text has more than %d bytes", MaxClosedMessage)
 	case c.UntilUs != 0 && c.UntilUs <= t.now:
 		return refuse(command.Result_INVALID, "the end of the announcement, %s, has passed", minuteText(c.UntilUs))
+	case c.UntilUs > maxTimeUs:
+		return refuse(command.Result_INVALID, "the end of the announcement must be before the year 10000")
 	default:
 		t.put(keyAnnouncement(), c)
 		t.audit(&AuditEntry{Action: "announce", Kind: "cluster", Details: c.Text})

@@ -97,3 +97,9 @@ func TestChangesOfDowntimes(t *testing.T) {
 		w.TakeLeaseOf(job)
 	})
 }
+
+// TestAnnouncementAfterLastYear: JSON cannot write such a time, so nobody could read the announcement.
+func TestAnnouncementAfterLastYear(t *testing.T) {
+	w := coordtest.NewWorld(t, coordtest.InMemory)
+	send(w, http.MethodPut, "/announcement", object{"text": "Slow", "until": "9999-12-31T23:00:00-12:00"}, 400)
+}
