@@ -167,19 +167,19 @@ func (dir folder) keepOnly(count int, newest string) (deleted int, err error) {
 	return len(old), dir.removeFiles(func(name string) bool { return ids.ValidSHA256(name) && !needed.has(name) })
 }
 
-// removeFiles removes the files with some names, in the folder and below.
+// removeFiles removes the files with some names, in the folder and below "files". Both can be symbolic links.
 func (dir folder) removeFiles(isUnused func(name string) bool) error {
-	top, err := filepath.EvalSymlinks(string(dir))
-	if err != nil {
-		return err
+	remove := func(path string, isDeep bool) error {
+		top := path + string(filepath.Separator) // makes WalkDir follow a link
+		return filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
+			switch {
+			case e != nil && e.IsDir() && path != top && (!isDeep || e.Name() == "lost+found"):
+				return fs.SkipDir
+			case err != nil || e.IsDir() || !isUnused(e.Name()):
+				return err
+			}
+			return os.Remove(path)
+		})
 	}
-	return filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
-		switch {
-		case e != nil && e.IsDir() && filepath.Dir(path) == top && e.Name() != "files":
-			return fs.SkipDir
-		case err != nil || e.IsDir() || !isUnused(e.Name()):
-			return err
-		}
-		return os.Remove(path)
-	})
+	return errors.Join(remove(string(dir), false), remove(dir.path("files"), true))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -110,6 +111,10 @@ func TestIncrementalBackup(t *testing.T) {
 	w, folder := newBackupWorld(t), filepath.Join(t.TempDir(), "backups")
 	oldJob, oldResult := w.addResult("monday")
 	first := w.save(folder, "--incremental")
+	files, otherDisk := filepath.Join(folder, "files"), filepath.Join(t.TempDir(), "files")
+	if err := errors.Join(os.Rename(files, otherDisk), os.Symlink(otherDisk, files)); err != nil {
+		t.Fatal(err)
+	}
 	_, newResult := w.addResult("tuesday")
 	w.operator.ok("job delete --yes", oldJob)
 	coordtest.WaitFor(t, "a backup without the file of the deleted job", func() bool {
