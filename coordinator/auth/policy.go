@@ -186,6 +186,9 @@ func (g *Guard) Codes(p Principal) []string { return g.accounts.Token(p.Token).G
 
 // hasRight is the policy.
 func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
+	if p.Name == siteapi.TestOwner { // authors choose the inputs of tests and read the results, so it reads no job
+		return a == CreateJob || a == ReadDefinition
+	}
 	user := g.userOf(p)
 	if user.has(state.RoleOperator) {
 		return true
@@ -201,7 +204,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:
-		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user) || user.looksAfter(o))
+		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user) || g.looksAfter(p, user, o))
 	case ReadSources, ReadPlace:
 		return auditor || allowed && !o.gone && o.name == p.Owner()
 	case ChangeJob:
@@ -257,9 +260,10 @@ func (g *Guard) userOf(p Principal) *account {
 
 func (u *account) has(role string) bool { return u != nil && slices.Contains(u.Roles, role) }
 
-// looksAfter reports whether a job is a test of the user's code, or at the user's site.
-func (u *account) looksAfter(job Object) bool {
-	return job.name == siteapi.TestOwner && (u.has(state.RoleAuthor+job.code) || u.has(state.RoleSiteAdmin+job.site))
+// looksAfter reports whether a job is a test at the user's site, or of the user's code at a site that the user may use.
+func (g *Guard) looksAfter(p Principal, user *account, job Object) bool {
+	return job.name == siteapi.TestOwner && (user.has(state.RoleSiteAdmin+job.site) ||
+		user.has(state.RoleAuthor+job.code) && g.isListed(p, user, Site(job.site)))
 }
 
 // isSharedWith reports whether a job is shared with a user or one of its groups, or by the link that p has opened. The

@@ -190,8 +190,7 @@ func (s *Shape) checkPolicy(needs *resources, p *siteapi.PollRequest, runs bool)
 	return reason
 }
 
-// matches reports whether a rule is about the job's code and owner. An anonymous job matches no rule with owners,
-// and a test job matches all.
+// matches reports whether a rule is about the job's code and owner.
 func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
 	if a.Definition != "" && a.Definition != code.Definition {
 		return false
@@ -201,7 +200,12 @@ func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
 		(len(a.Digests) == 0 || slices.Contains(a.Digests, code.Digest)) &&
 		(len(a.Versions) == 0 || slices.Contains(a.Versions, version) ||
 			slices.Contains(a.Versions, siteapi.AnyVersion)) &&
-		(len(a.Owners) == 0 || s.owner == siteapi.TestOwner || s.owner != "" && slices.Contains(a.Owners, s.owner))
+		s.matchesOwner(a)
+}
+
+// matchesOwner is the part of matches for the owner. An anonymous job matches no rule with owners, and a test job all.
+func (s *Shape) matchesOwner(a *siteapi.AcceptRule) bool {
+	return len(a.Owners) == 0 || s.owner == siteapi.TestOwner || s.owner != "" && slices.Contains(a.Owners, s.owner)
 }
 
 // checkRule returns which limit of a rule the job exceeds.

@@ -45,3 +45,17 @@ func (s *Site) Allows(code Code, owner string) bool {
 	}
 	return false
 }
+
+// Excludes reports whether the policy has rules for a definition, and all of them are only for other owners.
+func (s *Site) Excludes(definition, owner string) (excluded bool) {
+	jobs := Shape{owner: owner}
+	for i := range s.Poll.Accepts {
+		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == definition {
+			if jobs.matchesOwner(rule) {
+				return false
+			}
+			excluded = true
+		}
+	}
+	return excluded
+}

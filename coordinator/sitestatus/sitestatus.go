@@ -189,7 +189,8 @@ func (s *Service) activity(v *state.View, site string, poll *siteapi.PollRequest
 	return a, nil
 }
 
-// codesAt returns those of some codes that a site tests, or whose current version it allows.
+// codesAt returns those of some codes that a site tests, or whose current version it allows. It leaves out the codes
+// that the site runs only for other users, unless p may read their test jobs.
 func (s *Service) codesAt(
 	v *state.View, p auth.Principal, site *shape.Site, codes []*definitions.Published,
 ) (found []userapi.SiteCode, err error) {
@@ -223,6 +224,8 @@ func (s *Service) codesAt(
 		test := &state.Job{Owner: siteapi.TestOwner, Definition: d.Name, Site: site.Name}
 		if last != nil && s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(test)) == nil {
 			code.Job = last.Job
+		} else if site.Excludes(d.Name, owner) {
+			continue
 		}
 		found = append(found, code)
 	}

@@ -30,7 +30,7 @@ const (
 )
 
 // owner creates the test jobs.
-var owner = auth.Principal{Name: siteapi.TestOwner, Unrestricted: true}
+var owner = auth.OwnerOf(siteapi.TestOwner)
 
 // startRuns starts the runs that are due, and forgets the tests that sites do not run any more.
 func (t *Tester) startRuns(ctx context.Context, records []*state.SiteTest) error {
@@ -172,7 +172,9 @@ func (t *Tester) start(ctx context.Context, site *shape.Site, published *definit
 		job, err := t.cfg.Jobs.Prepare(ctx, owner, jobs.CreateRequest{
 			Definition: published.Record.Ref(), Request: r, Run: true,
 		})
-		if err != nil {
+		if errors.Is(err, command.ErrInvalid) || errors.Is(err, command.ErrTooLarge) { // the author must hear of it
+			job = t.cfg.Jobs.PrepareFailed(owner, published, r, "the job could not be started: "+err.Error())
+		} else if err != nil {
 			return false, err
 		}
 		job.SiteChoice = &command.SiteChoice{Wanted: []string{site.Name}}

@@ -193,6 +193,57 @@ func checkWhoSees(w *coordtest.World, job string) {
 	send(w, http.MethodPut, "/access", object{"kind": "site", "name": "lyon"}, 204)
 }
 
+// TestTestReadsNoJob: the input of a test is a link to the result of somebody else.
+func TestTestReadsNoJob(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		const server = "https://consort.example"
+		w := coordtest.NewWorld(t, coordtest.InMemory, func(c *coordinator.Config) {
+			c.PublicURL, c.OfflineAfter = server, time.Hour
+		})
+		private := w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN")
+		w.Site.Complete(private, coordtest.MainOutput("private"))
+		private = coordtest.JobID(private)
+		code, err := definition.FromFiles(map[string][]byte{"definition.toml": fmt.Appendf(nil, `format = 2
+name = "tested"
+version = "3"
+title = "Tested"
+run.command = ["/bin/true"]
+input = [{ name = "curve" }]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+test = [{ inputs.curve = "%s/api/v1/jobs/%s/results/result" }]
+`, server, private)})
+		if err == nil {
+			_, err = w.API().Publish(t.Context(), code, false)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Tests, r.URLs = "a", []string{server + "/"} }
+		w.Site.Poll(1, 1)
+		time.Sleep(time.Minute)
+		wantNoLease(w, w.Site, "the test may not read its input")
+		w.WantWords(waitOutcome(w, definition.Failed).Message, "there is no job "+private+" that you may read")
+	})
+}
+
+// TestTestsAtSiteForOthers: a test runs at a site that is not for everybody, and does not open it.
+func TestTestsAtSiteForOthers(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		send(w, http.MethodPatch, "/users/alice", object{"roles": []string{"author:tested"}}, http.StatusNoContent)
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{Definition: "tested", Owners: []string{"alice"}})
+		returnPeriod(takeTest(w, "2"), "11")
+		job := "/api/v1/jobs/" + waitOutcome(w, definition.Passed).Job
+		if code := testedAtParis(w, coordtest.Bob); code.Name != "" {
+			t.Errorf("bob reads %+v, want no code that the site runs only for alice", code)
+		}
+
+		w.Want(http.StatusOK, w.GetAs(coordtest.Alice, job))
+		send(w, http.MethodPut, "/access", object{"kind": "site", "name": "paris", "users": []string{"bob"}}, 204)
+		w.Want(http.StatusNotFound, w.GetAs(coordtest.Alice, job))
+	})
+}
+
 // TestBudgetStopsNoTest: the budget of all users is used up, and tests still run.
 func TestBudgetStopsNoTest(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
