@@ -239,7 +239,7 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
-	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, wallClock: s.cfg.WallClock}
+	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, level: s.state.Level, wallClock: s.cfg.WallClock}
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
 		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,

@@ -48,10 +48,6 @@ func (s *Service) SetAlerts(ctx context.Context, p auth.Principal, alerts string
 	if problem := s.cfg.Notices.Problem(p.Owner(), alerts); problem != "" {
 		return fmt.Errorf("%w: the setting for alerts %s", command.ErrInvalid, problem)
 	}
-	if s.cfg.State.Level() < command.LevelOperations { // a node with the program before it could not read the command
-		return fmt.Errorf(`%w: alerts need feature level %d; see "consort cluster upgrade"`, command.ErrInvalid,
-			command.LevelOperations)
-	}
 	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.SetAlerts{User: p.Owner(), Alerts: alerts}))
 	return err
 }

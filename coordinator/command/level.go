@@ -57,6 +57,16 @@ func (c *Command) NeededLevel() uint32 {
 	return LevelFirst
 }
 
+// RefusalAt returns the result of a command that needs more than a level, and nil for others.
+func (c *Command) RefusalAt(level uint32) *Result {
+	needed := c.NeededLevel()
+	if needed <= level {
+		return nil
+	}
+	return &Result{Code: Result_REFUSED,
+		Message: fmt.Sprintf("this needs feature level %d; see consort cluster upgrade", needed)}
+}
+
 // LoginByPortal is the method of a login that gives a token to the page of a portal.
 const LoginByPortal = "portal"
 

@@ -94,15 +94,7 @@ func oneLine(text string) string {
 	return strings.Join(strings.Fields(strings.ToValidUTF8(text, "\uFFFD")), " ")
 }
 
-// propose refuses a command of a higher feature level itself, because a leader with an older program could not read it.
 func (s *Service) propose(ctx context.Context, p auth.Principal, body proto.Message) error {
-	if err := s.cfg.Log.WaitRead(ctx); err != nil {
-		return err
-	}
-	c := p.Command(body)
-	if c.NeededLevel() > s.cfg.State.Level() {
-		return fmt.Errorf("%w: this needs feature level %d; see consort cluster upgrade", command.ErrInvalid, c.NeededLevel())
-	}
-	_, err := command.Do(ctx, s.cfg.Log, c)
+	_, err := command.Do(ctx, s.cfg.Log, p.Command(body))
 	return err
 }

@@ -49,7 +49,6 @@ type State interface {
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
 	SitesVersion() uint64
-	Level() uint32
 }
 
 // Viewer reads records of the state.

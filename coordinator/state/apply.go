@@ -138,8 +138,8 @@ func (t *tx) runOnce(c *command.Command) *command.Result {
 }
 
 func (t *tx) run(c *command.Command) *command.Result {
-	if c.NeededLevel() > levelOf(t.batch.meta) {
-		return refuse(command.Result_REFUSED, "this needs feature level %d; see consort cluster upgrade", c.NeededLevel())
+	if refusal := c.RefusalAt(levelOf(t.batch.meta)); refusal != nil {
+		return refusal
 	}
 	switch body := c.Body.(type) {
 	case *command.Command_LeaderStarted:

@@ -53,9 +53,6 @@ func (s *Service) changeBudget(ctx context.Context, p auth.Principal, b userapi.
 		}
 		c.CoreMs = int64(math.Round(*b.CoreHours * state.MsPerHour))
 	}
-	if err := s.view(ctx, func(*state.View) error { return nil }); err != nil { // checks the level
-		return err
-	}
 	_, err = command.Do(ctx, s.Log, p.Command(c))
 	return err
 }
