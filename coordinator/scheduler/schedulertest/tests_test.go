@@ -269,3 +269,35 @@ func TestOldAgent(t *testing.T) {
 		w.WantReason(job, "paris: it needs a newer consort-agent")
 	})
 }
+
+// TestNewLeaderKeepsTheRules: a running test, a downtime and a budget that is used up outlast changes of the leader.
+func TestNewLeaderKeepsTheRules(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		patient := func(c *coordinator.Config) { c.OfflineAfter = time.Hour }
+		w := coordtest.NewWorld(t, coordtest.InMemory, coordtest.WithPeers, withTested, patient)
+		other := w.AddNode(coordtest.InMemory, patient, func(c *coordinator.Config) { c.Definitions = nil })
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{})
+		test := takeTest(w, "2")
+		budget := object{"after": "2000-01", "before": "2001-01", "coreHours": 0}
+		send(w, http.MethodPut, "/groups/users/budget", budget, http.StatusNoContent)
+		planDowntime(w, 30*time.Minute, 40*time.Minute, http.StatusNoContent)
+		spent := w.CreateAs(coordtest.Alice, "trial", "PHASE", "RUN", "EXECUTIONDURATION", "60")
+		long := w.Run("trial")
+
+		other.Lead()
+		if r := w.Site.Poll(1, 5, siteapi.AttemptInfo{Job: test.Job, Epoch: test.Epoch, Watching: true}); len(r.Leases) > 0 {
+			t.Fatalf("got %+v, but the test runs, the budget is used up, and the other job is too long", r.Leases)
+		}
+		test.Fail(definition.ClassSiteConfig, "no module fftw", siteapi.Facts{})
+		waitOutcome(w, definition.Failed)
+		w.Lead()
+		wantNoLease(w, w.Site, "only the leader has changed")
+		waitOutcome(w, definition.Failed)
+
+		budget["coreHours"] = 1
+		send(w, http.MethodPut, "/groups/users/budget", budget, http.StatusNoContent)
+		w.TakeLeaseOf(spent)
+		send(w, http.MethodDelete, "/sites/paris/downtime", nil, http.StatusNoContent)
+		w.TakeLeaseOf(long)
+	})
+}
