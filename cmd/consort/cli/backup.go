@@ -131,7 +131,8 @@ func (a *App) checkBackup(ctx context.Context, backup *backupstore.Backup) error
 		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged ones, and the next backup copies "+
 			"again those that the cluster still has", damaged, backup.Path)
 	case s.Missing > 0:
-		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read", backup.Path, s.Missing)
+		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read, or that were deleted "+
+			"while it was made", backup.Path, s.Missing)
 	case a.output == jsonFormat:
 		return a.printJSON(s)
 	}
