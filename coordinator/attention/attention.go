@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/notify"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -244,10 +245,7 @@ func (s *Service) checkedAtNodes(nodes *userapi.Cluster) []string {
 }
 
 func (s *Service) federation(f *findings, nodes *userapi.Cluster) (*Federation, error) {
-	all := &Federation{Cluster: nodes, Sites: f.sites}
-	if first := s.cfg.State.Queued(0, 1); len(first) > 0 {
-		all.WaitingSince = time.UnixMicro(first[0].QueuedUs)
-	}
+	all := &Federation{Cluster: nodes, Sites: f.sites, WaitingSince: s.waitingSince()}
 	return all, s.cfg.State.View(func(v *state.View) (err error) {
 		all.Jobs = v.CountJobs(state.ListQuery{AllOwners: true})
 		last, err := v.LastBackup()
@@ -256,6 +254,19 @@ func (s *Service) federation(f *findings, nodes *userapi.Cluster) (*Federation, 
 		}
 		return err
 	})
+}
+
+// waitingSince returns when the oldest job of a user was queued. A test job waits for its own site, which may be off.
+func (s *Service) waitingSince() time.Time {
+	const atOnce = 100
+	for jobs := s.cfg.State.Queued(0, atOnce); len(jobs) > 0; jobs = s.cfg.State.Queued(jobs[len(jobs)-1].QueuedUs, atOnce) {
+		for _, j := range jobs {
+			if j.Owner != siteapi.TestOwner {
+				return time.UnixMicro(j.QueuedUs)
+			}
+		}
+	}
+	return time.Time{}
 }
 
 // roughly returns a duration in one unit, rounded down.

@@ -301,3 +301,25 @@ func TestNewLeaderKeepsTheRules(t *testing.T) {
 		w.TakeLeaseOf(long)
 	})
 }
+
+// TestLongestWaitIsOfUsers: a test job waits for its own site, perhaps for weeks. That says nothing about the queue.
+func TestLongestWaitIsOfUsers(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{})
+		busy := w.Site.PollRequest(1, 0)
+		busy.Free = siteapi.Capacity{}
+		w.SendPoll(w.Site, busy)
+		time.Sleep(3 * time.Minute)
+		if testedAtParis(w, coordtest.Operator).Running.IsZero() {
+			t.Fatal("the test has not begun")
+		}
+		saysNone := func() bool { return strings.Contains(w.GetAs(coordtest.Operator, "/admin").Text(), "No job waits") }
+		if !saysNone() {
+			t.Error("/admin shows the wait of a test job")
+		}
+		if w.Run("trial"); saysNone() {
+			t.Error("/admin does not show the wait of a user's job")
+		}
+	})
+}
