@@ -2,8 +2,10 @@ package state
 
 import (
 	"cmp"
+	"strings"
 
 	"consort/coordinator/command"
+	"consort/shared/siteapi"
 )
 
 // An attempt is added to the sums of use when it ends. Its record notes what was added. So an attempt that ends twice
@@ -21,7 +23,7 @@ func (t *tx) countUse(j *Job, a *Attempt) {
 	}
 	c := &CountedUse{Group: a.Counted.GetGroup(), First: a.Counted.GetFirst()}
 	if a.Counted == nil {
-		c.Group, c.First = t.fairGroup(j.Owner), !t.hasRunBefore(a)
+		c.Group, c.First = t.fairGroup(j.Owner), a.reachedCode() && !t.jobCountsEarlier(a)
 	}
 	resources := t.spec(j.Id).Resources
 	c.Cores, c.Gpus = CoresOf(resources), min(max(0, int64(resources.GetGpus())), 1<<20)
@@ -46,10 +48,16 @@ func (a *Attempt) hasRun() bool {
 	return a.RunningUs > 0 || a.State == AttemptCommitted || a.Facts.GetUsage().GetWallSeconds() > 0
 }
 
-// hasRunBefore reports whether the code ran in an earlier attempt of the job.
-func (t *tx) hasRunBefore(a *Attempt) bool {
+// reachedCode reports whether the attempt ran, and got further than to load the software of its code.
+func (a *Attempt) reachedCode() bool {
+	return a.hasRun() && !strings.HasPrefix(a.Message, siteapi.SoftwareFailure(a.Site))
+}
+
+// jobCountsEarlier reports whether the job counts with an earlier attempt, or will when that one is counted.
+func (t *tx) jobCountsEarlier(a *Attempt) bool {
 	for epoch := a.Epoch - 1; epoch > 0; epoch-- {
-		if earlier := new(Attempt); t.get(keyAttempt(a.Job, epoch), earlier) && earlier.hasRun() {
+		earlier := new(Attempt)
+		if t.get(keyAttempt(a.Job, epoch), earlier) && (earlier.Counted.GetFirst() || earlier.reachedCode()) {
 			return true
 		}
 	}

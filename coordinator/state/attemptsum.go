@@ -9,7 +9,7 @@ import (
 // The numbers of a Sum. They are whole, so that all nodes get the same sums, and subtracting leaves no rest. Stored
 // records have them in this order.
 const (
-	SumJobs       = iota // a job counts with its first attempt that ran
+	SumJobs       = iota // a job counts with its first attempt that reached the code
 	SumAttempts          // that ran
 	SumCoreMs            // reserved cores times run time
 	SumGPUMs             // reserved GPUs times run time

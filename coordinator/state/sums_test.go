@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"consort/coordinator/command"
+	"consort/shared/siteapi"
 )
 
 const hour = MsPerHour
@@ -100,6 +101,19 @@ func TestSumsCountFailedAttemptsAndOutliveJobs(t *testing.T) {
 	w.startAttempt(1)
 	w.endAfter(1, 2, "")
 	w.remove(1)
+	diff(t, map[Month]Sum{january: measured(1, 2, 3)}, w.sums())
+}
+
+func TestJobCountsWhereItsCodeStarted(t *testing.T) {
+	w := newSumStore(t, command.LevelOperations)
+	w.startWide(1)
+	w.ok(&command.FailAttempt{
+		Job: jobID(1), Epoch: 1, Site: "obs", Class: "node", Message: siteapi.SoftwareFailure("obs") + ": no module",
+		Facts: &command.Facts{Usage: &command.Usage{WallSeconds: 3600, CpuSeconds: 3600}},
+	})
+	diff(t, map[Month]Sum{january: measured(0, 1, 1)}, w.sums())
+	w.startAttempt(1)
+	w.endAfter(1, 2, "")
 	diff(t, map[Month]Sum{january: measured(1, 2, 3)}, w.sums())
 }
 
