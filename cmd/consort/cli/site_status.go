@@ -60,7 +60,7 @@ func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
 		sites = append(sites, []string{s.Name, s.State, slots, failures, s.Reason, downtime})
 		for _, code := range s.Codes {
 			outcome := cmp.Or(code.Outcome, "not tested")
-			if !code.Running.IsZero() {
+			if !code.Running.IsZero() && s.State != userapi.SiteOffline {
 				outcome += ", running"
 			}
 			if code.HasTests {

@@ -121,6 +121,36 @@ func TestWhenTestsRun(t *testing.T) {
 	})
 }
 
+func TestPagesOfASiteInTrouble(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		open := func(path string) string { return w.Want(http.StatusOK, w.GetAs(coordtest.Operator, path)).Text() }
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{Definition: "tested"})
+		returnPeriod(takeTest(w, "2"), "12")
+		waitOutcome(w, definition.Differs)
+		coordtest.CheckHas(t, open("/site/paris"), "period is 12")
+
+		send(w, http.MethodPost, "/sites/paris/tests", nil, http.StatusNoContent)
+		coordtest.WaitFor(t, "the next test", func() bool {
+			time.Sleep(time.Second)
+			return strings.Contains(open("/sites"), "runs again")
+		})
+		w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Tests, r.Problem = "a", siteapi.ProblemDiskFull }
+		w.Site.Poll(0, 0)
+		coordtest.CheckHas(t, open("/site/paris"), siteapi.ProblemDiskFull)
+	})
+}
+
+func TestNoTestRunsAtAnOfflineSite(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{Definition: "tested"})
+		takeTest(w, "2")
+		time.Sleep(61 * time.Minute)
+		coordtest.CheckHas(t, w.GetAs(coordtest.Operator, "/sites").Text(), ">Offline<", "Not tested yet")
+	})
+}
+
 // TestBrokenModule: a job that fails because of a site leads to a test. While that fails, jobs go elsewhere if they can.
 func TestBrokenModule(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {

@@ -256,28 +256,27 @@ func (l *listing) addCodes(p *listPage, sites []userapi.SiteStatus) {
 			if cells[code.Name] == nil {
 				cells[code.Name] = slices.Repeat([]cell{{Text: "–"}}, len(sites))
 			}
-			cells[code.Name][i] = newCell(code, site.RunsTests)
-			if code.Outcome != "" && code.Outcome != definition.Passed {
-				p.Findings = append(p.Findings, l.finding(site.Name, code))
-			}
+			cells[code.Name][i] = newCell(code, &site)
 		}
+		p.Findings = append(p.Findings, findings(l.root, &site)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(cells)) {
 		p.Codes = append(p.Codes, codeRow{Name: name, URL: l.root + request.EscapePath("codes", name), Cells: cells[name]})
 	}
 }
 
-func newCell(code userapi.SiteCode, runsTests bool) cell {
+func newCell(code userapi.SiteCode, site *userapi.SiteStatus) cell {
+	isRunning := !code.Running.IsZero() && site.State != userapi.SiteOffline
 	switch {
 	case code.Outcome != "":
 		c := cell{Badge: outcomeBadges[code.Outcome], Text: age(code.Tested) + " ago, version " + code.Version}
-		if !code.Running.IsZero() {
+		if isRunning {
 			c.Text += "; runs again"
 		}
 		return c
-	case !code.Running.IsZero():
+	case isRunning:
 		return cell{IsRunning: true, Text: "for " + age(code.Running)}
-	case code.HasTests && runsTests:
+	case code.HasTests && site.RunsTests, !code.Running.IsZero():
 		return cell{Text: "Not tested yet"}
 	}
 	return cell{Text: "Offered, no test"}
@@ -295,16 +294,23 @@ func age(t time.Time) string {
 	}
 }
 
-func (l *listing) finding(site string, code userapi.SiteCode) finding {
-	f := finding{
-		State: outcomeBadges[code.Outcome].State, Title: code.Name + " at " + site,
-		Text: page.Sentence("test " + code.Message),
+// findings returns the tests of a site that have not passed.
+func findings(root string, site *userapi.SiteStatus) (all []finding) {
+	for _, code := range site.Codes {
+		if code.Outcome == "" || code.Outcome == definition.Passed {
+			continue
+		}
+		f := finding{
+			State: outcomeBadges[code.Outcome].State, Title: code.Name + " at " + site.Name,
+			Text: page.Sentence("test " + code.Message),
+		}
+		if code.Outcome == definition.Failed {
+			f.Text += " Jobs go to other sites, if there are any, until a test passes."
+		}
+		if code.Job != "" {
+			f.JobURL = root + request.EscapePath("jobs", code.Job)
+		}
+		all = append(all, f)
 	}
-	if code.Outcome == definition.Failed {
-		f.Text += " Jobs go to other sites, if there are any, until a test passes."
-	}
-	if code.Job != "" {
-		f.JobURL = l.root + request.EscapePath("jobs", code.Job)
-	}
-	return f
+	return all
 }

@@ -68,6 +68,7 @@ type sitePage struct {
 	*form
 	Root, Action string
 	Badge        badge
+	Findings     []finding
 }
 
 // managedSite returns the name of the site in the path, if the user may manage it.
@@ -94,6 +95,7 @@ func (h *Handlers) sendSite(c *fiber.Ctx, name string, f *form) error {
 	}
 	return h.pages.Send(c, "site", page.Page{Title: name, Section: "sites", Content: sitePage{
 		SiteStatus: site, form: f, Root: page.Root(c), Action: page.Path(c, "site", name), Badge: stateBadges[site.State],
+		Findings: findings(page.Root(c), site),
 	}})
 }
 
