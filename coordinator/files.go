@@ -63,16 +63,13 @@ func (s *Server) openFileStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// takeOwnEvents passes on the events about files and ended attempts, for which no request waits. It returns the others.
-func (s *Server) takeOwnEvents(events []state.Event) []state.Event {
+// takeFileEvents gives the events about files to the file store, and returns the others.
+func (s *Server) takeFileEvents(events []state.Event) []state.Event {
 	others := make([]state.Event, 0, len(events))
 	for _, e := range events {
-		switch e.Kind {
-		case state.FileEvent:
+		if e.Kind == state.FileEvent {
 			s.fileHints.Add(e.File)
-		case state.AttemptEvent:
-			s.endedAttempts.Ended(e.Definition, e.Attempt)
-		default:
+		} else {
 			others = append(others, e)
 		}
 	}

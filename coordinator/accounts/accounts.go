@@ -29,8 +29,6 @@ var ErrExists = errors.New("the name is in use")
 type State interface {
 	View(func(*state.View) error) error
 	Level() uint32 // the feature level of the cluster
-	Queued(afterUs int64, limit int) []*state.ActiveJob
-	OpenAttempts(site string) []state.OpenAttempt
 }
 
 // Config wires a Service.
@@ -75,13 +73,13 @@ func (s *Service) read(ctx context.Context, p auth.Principal, a auth.Action, o a
 	return s.cfg.Accounts, s.cfg.Log.WaitRead(ctx)
 }
 
-// Users returns all users but the removed ones, by name.
+// Users returns all users, by name.
 func (s *Service) Users(ctx context.Context, p auth.Principal) ([]*state.User, error) {
 	a, err := s.read(ctx, p, auth.ReadAccounts, auth.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(a.Users(), func(u *state.User) bool { return u.RemovedUs > 0 }), nil
+	return a.Users(), nil
 }
 
 // Account is a user with its limits, and what its jobs use of them.
@@ -328,7 +326,7 @@ const (
 // TokenState returns whether a token can be used: TokenValid, TokenExpired or TokenRevoked.
 func (s *Service) TokenState(t *state.Token) string {
 	switch {
-	case s.cfg.Accounts.IsRevoked(t), s.cfg.Accounts.User(t.User).GetRemovedUs() > 0:
+	case s.cfg.Accounts.IsRevoked(t):
 		return TokenRevoked
 	case t.ExpiresUs > 0 && t.ExpiresUs <= s.cfg.WallClock().UnixMicro():
 		return TokenExpired

@@ -11,7 +11,6 @@ import (
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/shared/retry"
-	"consort/shared/userapi"
 )
 
 const (
@@ -26,7 +25,7 @@ var ErrRemoved = errors.New("this node was removed from the cluster; " +
 // Watch asks the other nodes for reports until ctx ends. It logs new problems, and gives the leadership away if this node
 // has one.
 func (s *Service) Watch(ctx context.Context) {
-	var before []userapi.Attention
+	var before []string
 	reached := time.Now()
 	for {
 		nodes := s.askAll(ctx)
@@ -40,7 +39,7 @@ func (s *Service) Watch(ctx context.Context) {
 		now := nodeProblems(nodes)
 		for _, problem := range now {
 			if !slices.Contains(before, problem) {
-				s.cfg.Logger.Warn(problem.Title)
+				s.cfg.Logger.Warn(problem)
 			}
 		}
 		before = now

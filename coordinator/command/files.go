@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"slices"
 
 	"consort/shared/filelist"
 	"consort/shared/ids"
@@ -27,7 +26,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})
 	files = addFiles(files, c.GetSaveSweep().GetSecrets())
-	for _, job := range slices.Concat(c.GetStartRows().GetJobs(), c.GetStartTests().GetJobs()) {
+	for _, job := range c.GetStartRows().GetJobs() {
 		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
 	}
 	files = addFiles(files, c.GetStageImport().GetPart().GetFiles())

@@ -25,12 +25,10 @@ type Keys struct {
 	Secrets  []byte // encrypts the values of secret parameters
 	Requests []byte // makes the hashes by which repeated requests are recognised
 	Results  []byte // makes the keys in the addresses of shared results
-
-	FormerSecrets [][]byte // were Secrets before the keys were replaced; they only decrypt
 }
 
-func newCipher(key []byte) (cipher.AEAD, error) {
-	block, err := aes.NewCipher(key)
+func (s *Service) cipher() (cipher.AEAD, error) {
+	block, err := aes.NewCipher(s.cfg.Keys.Secrets)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +53,7 @@ func (s *Service) encryptSecrets(ctx context.Context, parameters []*command.Para
 }
 
 func (s *Service) encrypt(ctx context.Context, p *command.Parameter) (*command.Parameter, error) {
-	aead, err := newCipher(s.cfg.Keys.Secrets)
+	aead, err := s.cipher()
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +71,10 @@ func (s *Service) encrypt(ctx context.Context, p *command.Parameter) (*command.P
 
 // SecretValues reads the values of a secret parameter.
 func (s *Service) SecretValues(p *command.Parameter) ([]string, error) {
+	aead, err := s.cipher()
+	if err != nil {
+		return nil, err
+	}
 	f, err := s.cfg.Files.Open(p.Sha256)
 	if err != nil {
 		return nil, err
@@ -82,25 +84,12 @@ func (s *Service) SecretValues(p *command.Parameter) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := s.decrypt(data, p.Name)
+	text, err := aead.Open(nil, nil, data, []byte(p.Name))
 	if err != nil {
 		return nil, fmt.Errorf("its file is damaged, or pki/cluster.key is another cluster's: %w", err)
 	}
 	var values []string
 	return values, json.Unmarshal(text, &values)
-}
-
-func (s *Service) decrypt(data []byte, name string) (text []byte, err error) {
-	for _, key := range append([][]byte{s.cfg.Keys.Secrets}, s.cfg.Keys.FormerSecrets...) {
-		var aead cipher.AEAD
-		if aead, err = newCipher(key); err != nil {
-			return nil, err
-		}
-		if text, err = aead.Open(nil, nil, data, []byte(name)); err == nil {
-			break
-		}
-	}
-	return text, err
 }
 
 // GivenSecrets returns the names of the secret parameters that have a value.

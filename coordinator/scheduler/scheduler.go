@@ -57,7 +57,6 @@ type Config struct {
 	Files       Files
 	Definitions Definitions
 	Presence    *sites.Presence
-	Sites       *sites.Service
 	Guard       *auth.Guard
 	Hub         *watch.Hub
 	Changes     *Changes // of the state
@@ -80,8 +79,7 @@ type Scheduler struct {
 	sites   map[string]*knownSite // those that offered room, and are online
 	granted map[string]struct{}   // jobs whose leases are being written to the log
 
-	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
-	rights  uint64          // version of the accounts at the last reviewOwners
+	disabled map[string]bool // owners whose jobs were left out of the queue
 
 	// The others are used by Run alone.
 	definitions   map[shape.Code]*definition.Definition // nil for one that cannot be read
@@ -107,7 +105,7 @@ func (s *Scheduler) reset() {
 	s.queue = queue.New(s.cfg.State.Accounts().FairGroup)
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
 	s.definitions = map[shape.Code]*definition.Definition{}
-	s.stopped = map[string]bool{}
+	s.disabled = map[string]bool{}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.

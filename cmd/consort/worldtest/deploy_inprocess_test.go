@@ -90,9 +90,7 @@ func (p *inProcess) enrol(t testing.TB, site agent.EnrolConfig) {
 	if err != nil {
 		t.Fatalf("enrol: %v", err)
 	}
-	all := allowAll()
-	all.Energy = siteEnergy
-	writePolicy(t, done.PolicyFile, all)
+	writePolicy(t, done.PolicyFile, allowAll())
 }
 
 // writePolicy replaces the policy of a site.

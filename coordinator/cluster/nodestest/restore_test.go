@@ -26,11 +26,12 @@ func takeBackup(t *testing.T, n *coordtest.Node) ([]byte, backupfile.Summary) {
 }
 
 func restoreInto(ctx context.Context, cfg coordinator.Config, backup []byte) error {
-	return coordtest.Restore(ctx, cfg, backup)
+	_, err := coordinator.Restore(ctx, bytes.NewReader(backup), cfg.Dir, cfg.Logger)
+	return err
 }
 
 func recoverIn(ctx context.Context, cfg coordinator.Config) error {
-	return coordinator.Recover(ctx, coordinator.Rebuild{Dir: cfg.Dir, Logger: cfg.Logger}, cfg.Dial)
+	return coordinator.Recover(ctx, cfg.Dir, cfg.Dial, cfg.Logger)
 }
 
 func startWith(t *testing.T, cfg coordinator.Config) *coordtest.Node {

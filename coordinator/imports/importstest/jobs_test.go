@@ -86,7 +86,8 @@ func TestImportInClusterAndBackup(t *testing.T) {
 	at(nodes[2]).must(err)
 
 	restored := coordtest.New(t, func(c *coordinator.Config) {
-		at(nodes[2]).must(coordtest.Restore(t.Context(), *c, backup.Bytes()))
+		_, err := coordinator.Restore(t.Context(), &backup, c.Dir, c.Logger)
+		at(nodes[2]).must(err)
 	})
 	for _, w := range []*world{at(nodes[2]), at(restored)} {
 		w.wantText("/rest/trial/"+first+"/stdout", "hello")

@@ -24,7 +24,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sweeps"
-	"consort/coordinator/usage"
 )
 
 //go:embed all:templates
@@ -36,7 +35,6 @@ type Config struct {
 	Definitions *definitions.Service
 	Scheduler   *scheduler.Scheduler
 	Sweeps      *sweeps.Service
-	Usage       *usage.Service
 	Guard       *auth.Guard
 	Files       Files
 	FormKey     []byte // 32 bytes, the same on all nodes; encrypts what forms keep

@@ -1,7 +1,0 @@
-//go:build !unix && !windows
-
-package filelock
-
-import "os"
-
-func try(*os.File) bool { return true }
