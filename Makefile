@@ -25,7 +25,7 @@ NORACE  := image/... golang.org/x/image/... compress/... github.com/klauspost/co
 # A package that uses sync.Map must not be among them: the linker could take its copy, whose locks the detector misses.
 NORACE  += modernc.org/sqlite/lib
 # The race detector watches these packages only in "make soak"; docs/developers/contributing.md says why.
-SIMULATED  := coordinator(/(accounts/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
+SIMULATED  := coordinator(/(accounts/.*|attention/.*|cluster/.*|coordtest|filestore|scheduler/schedulertest|state))?
 SEQUENTIAL := coordinator/(preview|provenance.*|api/(prov|web/(jobpage|codeform)))|cmd/consort/authortest|shared/prov.*|examples.*|scripts/.*
 export WITHOUT_RACE = ^consort/($(SIMULATED)|$(SEQUENTIAL))$$
 RACEENV  = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 GOFLAGS='$(shell go env GOFLAGS) $(foreach p,$(NORACE),-gcflags=$(p)=-race=false)'

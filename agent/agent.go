@@ -7,7 +7,7 @@
 //   - batchsystem.go: the supported batch systems
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
-//   - push.go: the SFTP servers that outputs are sent to
+//   - push.go, hostkeys.go: the SFTP servers that outputs are sent to, and their keys
 //   - sandbox.go: what jobs must not see or change; exposure.go: whether they can; layout.go: a safe folder
 //
 // Package attempt runs one attempt, from its lease to its commit. The packages below batch are the adapters to batch
@@ -209,7 +209,11 @@ func (a *Agent) connect(key ed25519.PrivateKey) error {
 	if err != nil {
 		return fmt.Errorf("use the site's key for SFTP: %w", err)
 	}
-	a.pusher, err = newPusher(a.cfg.Site, signer, a.cfg.SFTP, a.logger)
+	pinned, err := a.cfg.PinnedSFTP()
+	if err != nil {
+		return err
+	}
+	a.pusher, err = newPusher(a.cfg.Site, signer, pinned, a.logger)
 	return err
 }
 

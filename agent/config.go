@@ -40,6 +40,8 @@ type Config struct {
 	Version string         // of this program
 	Logger  *slog.Logger   // nil: nothing is logged
 
+	MetricsFile string // for the textfile collector of the node exporter; empty: none
+
 	Warnings []string // about mistakes in agent.toml that do not stop the agent
 }
 
@@ -78,6 +80,7 @@ type configFile struct {
 	Keep    bool        `toml:"keep,omitempty" comment:"Do not remove the folders of ended attempts, to debug a code."`
 	MinFree config.Size `toml:"min_free,omitempty" comment:"Free disk space below which no new job is accepted."`
 	Cache   config.Size `toml:"cache,omitempty" comment:"Size of the cache for inputs."`
+	Metrics string      `toml:"metrics_file,omitempty" comment:"File with metrics, for the node exporter of Prometheus."`
 	Batch   batchTable  `toml:"batch" comment:"The batch system, and what Consort may use of it (default: everything)."`
 	SFTP    []sftpTable `toml:"sftp" comment:"Servers for outputs, with the host keys pinned at enrolment."`
 }
@@ -125,6 +128,7 @@ func LoadConfig(path string) (Config, error) {
 	paths.Resolve("key", &f.Key)
 	paths.Resolve("policy", &f.Policy)
 	paths.Resolve("ca", &f.CA)
+	paths.Resolve("metrics_file", &f.Metrics)
 	if err := paths.Err(); err != nil {
 		return Config{}, err
 	}
@@ -133,7 +137,7 @@ func LoadConfig(path string) (Config, error) {
 		Servers: f.Servers, Site: f.Site, Cluster: f.Cluster, State: f.State, Work: f.Work, KeyFile: f.Key,
 		Policy: f.Policy, Warnings: append(ignored.Warnings(), paths.Warnings...),
 		File: filepath.Join(dir, filepath.Base(path)), CAFile: f.CA, Keep: f.Keep,
-		MinFree: int64(f.MinFree), Cache: int64(f.Cache),
+		MinFree: int64(f.MinFree), Cache: int64(f.Cache), MetricsFile: f.Metrics,
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
@@ -178,6 +182,8 @@ func (c *Config) Validate() error {
 			c.Batch.System)
 	case batchSystems[c.Batch.System].open == nil:
 		return fmt.Errorf("batch.system: unknown batch system %q; supported: %s", c.Batch.System, systemNames())
+	case c.MetricsFile != "" && filepath.Ext(c.MetricsFile) != ".prom":
+		return errors.New("metrics_file: must end with .prom, because the node exporter reads no other files")
 	case c.MinFree < 0 || c.Cache < 0:
 		return errors.New("min_free and cache must not be negative")
 	case min(c.Batch.Slots, c.Batch.Cores, c.Batch.GPUs) < 0 || c.Batch.MemoryBytes < 0:

@@ -59,13 +59,13 @@ func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
 	s.exposure = a.knownExposure()
 	if drained, reason := status.Drained(a.cfg.State); drained {
-		s.drain, s.problem = true, "the administrator has drained the site"
+		s.drain, s.problem = true, siteapi.ProblemDrained
 		if reason != "" {
 			s.problem += ": " + reason
 		}
 	}
 	if !s.drain && a.isDiskFull() {
-		s.drain, s.problem = true, "its disk is nearly full"
+		s.drain, s.problem = true, siteapi.ProblemDiskFull
 	}
 	if s.drain {
 		return s

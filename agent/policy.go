@@ -243,6 +243,8 @@ type policySummary struct {
 	software   map[string]string // declared versions by name
 	containers []string          // features
 	images     siteapi.Images
+	energy     *siteapi.Energy
+	tests      string // see siteapi.PollRequest.Tests
 	drain      bool   // true: no job is accepted
 	problem    string // why
 	exposure   Exposure
@@ -269,7 +271,18 @@ func (p *policyFile) summary() policySummary {
 		})
 	}
 	return policySummary{accepts: accepts, placements: placements, urls: now.Fetch.URLs, tags: now.Tags,
-		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images()}
+		data: now.DataURLs(), software: now.Versions(), containers: now.Containers(), images: now.Images(),
+		energy: now.Energy.Factors(), tests: p.testsVersion()}
+}
+
+// testsVersion returns a text that changes with the policy, or "" if the site runs no tests. It is not a hash, because a
+// policy can have secrets. The caller holds mu.
+func (p *policyFile) testsVersion() string {
+	info := p.rulesFile.infoWhenRead
+	if !p.policy.Tests || info == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d", info.ModTime().UnixNano(), info.Size())
 }
 
 // describePolicyError describes an error in the policy for people at other sites. It names the place of the first

@@ -175,6 +175,7 @@ func (a *Agent) pollRequest(ready policySummary) *siteapi.PollRequest {
 		Free: a.freeCapacity(), Total: a.totalCapacity(), Accepts: ready.accepts, URLs: ready.urls, Drain: ready.drain,
 		Problem: ready.problem, Tags: ready.tags, Software: ready.software, Wait: int(siteapi.MaxPollWait / time.Second),
 		Data: ready.data, Images: ready.images, Attempts: []siteapi.AttemptInfo{}, Unprotected: ready.exposure.String(),
+		Energy: ready.energy, Tests: ready.tests,
 	}
 
 	r.Accepts = slices.Clone(r.Accepts) // ready is compared with later offers, and free space always changes
@@ -224,6 +225,7 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 // applyAnswer does what the answer to a poll requests. It reports whether there was anything new.
 func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (news bool) {
 	news, a.answered = !a.answered, true
+	a.pusher.acceptNewHostKey(answer.SFTP, a.cfg.hostKeysFile())
 	a.pusher.SetServers(a.pusher.trusted(answer.SFTP))
 
 	for _, ref := range answer.Cancel {

@@ -21,6 +21,8 @@ type statusWriter struct {
 	last    status.Status
 	leases  map[siteapi.AttemptRef]siteapi.Lease // already decoded
 	started time.Time
+
+	metricsFail bool // the last write of the metrics has failed
 }
 
 // reportStatus keeps the status up to date until ctx ends.
@@ -50,11 +52,27 @@ func (w *statusWriter) write(running bool) {
 	if reflect.DeepEqual(now, same) && now.Updated.Sub(w.last.Updated) < status.Refresh {
 		return
 	}
+	w.writeMetrics(&now)
 	if err := status.Write(w.agent.cfg.State, &now); err != nil {
 		w.agent.logger.Debug("cannot write the status", "error", err)
 		return
 	}
 	w.last = now
+}
+
+// writeMetrics writes the metrics, if the agent has a file for them. It warns once while that fails.
+func (w *statusWriter) writeMetrics(now *status.Status) {
+	a := w.agent
+	if a.cfg.MetricsFile == "" {
+		return
+	}
+	free := map[string]int64{"state": freeSpace(a.cfg.State), "work": freeSpace(a.rt.Dir)}
+	err := status.WriteMetrics(a.cfg.MetricsFile, now, free)
+	if err != nil && !w.metricsFail {
+		a.logger.Warn("cannot write metrics_file; its folder must exist, and this account must be able to write there",
+			"error", err)
+	}
+	w.metricsFail = err != nil
 }
 
 func (w *statusWriter) collect(running bool) status.Status {

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type TryJob struct {
 	Files  []TryFile
 	Policy *policy.Policy // gives environment, software and allowed URLs; its rules are not used
 	Log    io.Writer      // gets what the code prints
+
+	RunLimit time.Duration // 0: the default of the definition
 }
 
 // TryFile is a file for an input.
@@ -115,7 +118,7 @@ func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
 	l := &siteapi.Lease{
 		Job: ids.NewJob(time.Now()), Epoch: 1, Created: time.Now(), Resources: siteapi.Resources(resources),
 		Definition:      siteapi.Definition{Name: d.Name, Version: d.Version, Digest: job.Bundle.Digest},
-		RunLimitSeconds: int64(d.Duration.Default.Std().Seconds()),
+		RunLimitSeconds: int64(cmp.Or(job.RunLimit, d.Duration.Default.Std()).Seconds()),
 	}
 	for v := range values.All() {
 		if !v.Default {

@@ -11,7 +11,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -23,6 +22,7 @@ import (
 	"consort/coordinator/accounts"
 	"consort/coordinator/api"
 	"consort/coordinator/attempts"
+	"consort/coordinator/attention"
 	"consort/coordinator/auth"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
@@ -39,9 +39,11 @@ import (
 	"consort/coordinator/replica"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
+	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
 	"consort/shared/telemetry/metrics"
@@ -59,8 +61,15 @@ type Server struct {
 	folders  []openFolder
 	hostKey  ssh.Signer
 	secret   pki.Secret
+	former   pki.Former
 	ca       *pki.Authority
 	registry *prometheus.Registry
+
+	nodeIdentity  *pki.Identity
+	tls           *tls.Config // of HTTPS; nil without tls_cert
+	endedAttempts *attention.Attempts
+	diskTrend     attention.DiskTrend
+	attention     *attention.Service
 
 	hub      *watch.Hub
 	files    *content.Store
@@ -79,6 +88,7 @@ type Server struct {
 	nodes         *cluster.Service
 
 	accounts    *accounts.Service
+	usage       *usage.Service
 	notices     *notify.Service
 	definitions *definitions.Service
 	presence    *sites.Presence
@@ -91,6 +101,7 @@ type Server struct {
 	chains      jobs.Chains
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
+	tester      *sitetests.Tester
 	Provenance  *provenance.Service // exported for its tests
 	leading     leaderWork
 
@@ -115,6 +126,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, hub: watch.New(), registry: metrics.NewRegistry(), started: make(chan struct{})}
+	s.endedAttempts = attention.NewAttempts()
 	s.background.failed = make(chan error, 1)
 	if err := s.start(ctx); err != nil {
 		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
@@ -170,7 +182,7 @@ func (s *Server) listen(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("tls_cert, tls_key: %w", err)
 	}
-	s.http = tls.NewListener(s.http, conf)
+	s.tls, s.http = conf, tls.NewListener(s.http, conf)
 	return nil
 }
 
@@ -227,8 +239,7 @@ func (s *Server) buildServices(context.Context) error {
 	}
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
-	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, wallClock: s.cfg.WallClock}
-	s.buildNodes(guard)
+	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, level: s.state.Level, wallClock: s.cfg.WallClock}
 	s.accounts = accounts.New(accounts.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard,
 		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
@@ -239,6 +250,8 @@ func (s *Server) buildServices(context.Context) error {
 		Logger: s.cfg.Logger.With("part", "notices"), Now: s.log.now, PagesURL: s.pagesURL,
 		Mail: s.cfg.Mail, Webhooks: s.cfg.Webhooks, Key: s.secret.Key("webhooks"),
 	})
+	s.buildNodes(guard)
+	s.usage = &usage.Service{Log: s.log, State: s.state, Guard: guard, Now: s.log.now}
 	s.definitions = definitions.New(s.log, s.state, s.allFiles, guard)
 	s.presence = sites.NewPresence(s.cfg.OfflineAfter, s.hub)
 	s.sites = sites.New(sites.Config{
@@ -250,6 +263,7 @@ func (s *Server) buildServices(context.Context) error {
 		return err
 	}
 	s.buildLeaderWork(guard)
+	s.buildAttention(guard)
 
 	s.Provenance = provenance.New(provenance.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Log: s.log, State: s.state, Files: s.allFiles, Guard: guard,
@@ -266,6 +280,7 @@ func (s *Server) buildServices(context.Context) error {
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
 		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(),
+		Announcement: func() string { return s.sites.Announcement().GetText() },
 	})
 	return err
 }
@@ -280,6 +295,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		FormerLinks: s.formerLinks(),
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
+			FormerSecrets: s.former.Keys("secrets"),
 		},
 	})
 
@@ -306,8 +322,13 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 	s.scheduler = scheduler.New(scheduler.Config{
 		State: s.state, Leases: s.attempts, Files: s.files, Definitions: s.definitions, Presence: s.presence, Guard: guard,
 		Hub: s.hub, Changes: &s.changes, Logger: s.cfg.Logger.With("part", "scheduler"), Now: s.log.now, MaybeRestored: s.maybeRestored,
+		Sites: s.sites,
 	})
 	s.scheduler.Share(s.replica)
+	s.tester = sitetests.New(sitetests.Config{
+		Log: s.log, State: s.state, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
+		Hub: s.hub, Logger: s.cfg.Logger.With("part", "tests"), Now: s.log.now,
+	})
 	s.housekeeper = housekeeping.New(housekeeping.Config{
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "housekeeping"), Now: s.log.now, WallClock: s.cfg.WallClock,
@@ -337,7 +358,7 @@ func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch ui
 
 // sftpAddresses returns the SFTP servers of all members, first that of this node. They have the same host key.
 func (s *Server) sftpAddresses() []siteapi.SFTP {
-	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(s.hostKey.PublicKey())))
+	key := siteapi.HostKeyText(s.hostKey.PublicKey())
 	own := cmp.Or(s.cfg.PublicSFTP, s.describeSelf().Sftp, s.sftp.Addr().String())
 	all := []siteapi.SFTP{{Address: own, HostKey: key}}
 	for _, n := range s.nodes.Nodes() {
@@ -345,6 +366,7 @@ func (s *Server) sftpAddresses() []siteapi.SFTP {
 			all = append(all, server)
 		}
 	}
+	all[0].HostKeyChanges = s.former.HostKeyChanges
 	return all
 }
 

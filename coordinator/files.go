@@ -63,13 +63,16 @@ func (s *Server) openFileStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// takeFileEvents gives the events about files to the file store, and returns the others.
-func (s *Server) takeFileEvents(events []state.Event) []state.Event {
+// takeOwnEvents passes on the events about files and ended attempts, for which no request waits. It returns the others.
+func (s *Server) takeOwnEvents(events []state.Event) []state.Event {
 	others := make([]state.Event, 0, len(events))
 	for _, e := range events {
-		if e.Kind == state.FileEvent {
+		switch e.Kind {
+		case state.FileEvent:
 			s.fileHints.Add(e.File)
-		} else {
+		case state.AttemptEvent:
+			s.endedAttempts.Ended(e.Definition, e.Attempt)
+		default:
 			others = append(others, e)
 		}
 	}

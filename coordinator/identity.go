@@ -83,6 +83,9 @@ func (s *Server) openKeys(ctx context.Context) (err error) {
 	if s.secret, err = pki.EnsureSecret(s.dir("pki")); err != nil {
 		return err
 	}
+	if s.former, err = pki.ReadFormer(s.dir("pki")); err != nil {
+		return err
+	}
 	s.ca, err = pki.EnsureAuthority(s.dir("pki"), s.identity.Cluster)
 	if err == nil && s.invitation != nil && !bytes.Equal(s.invitation.Fingerprint, s.ca.Fingerprint()) {
 		return fmt.Errorf("--join: a restore or recovery has separated %s from the nodes that made the invitation; "+

@@ -34,13 +34,23 @@ func (m machine) Restore(r io.Reader) error { return m.Store.Restore(r) }
 type replicatedLog struct {
 	replica   *replica.Replica
 	files     *filestore.Service
+	level     func() uint32 // of the cluster
 	wallClock func() time.Time
 }
 
 // Propose appends c to the log and returns the result of applying it. Below the hard limit of free disk space it
 // accepts only commands that free space, because a full disk could damage the log or the state. The files that
-// the command names are safe before it enters the log.
+// the command names are safe before it enters the log. A command of a higher feature level does not enter it, because
+// nodes with an older program would stop.
 func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*command.Result, error) {
+	if c.NeededLevel() > l.level() {
+		if err := l.WaitRead(ctx); err != nil { // the level may have just risen
+			return nil, err
+		}
+		if refusal := c.RefusalAt(l.level()); refusal != nil {
+			return refusal, nil
+		}
+	}
 	if _, hard, err := l.files.LowSpace(); err != nil {
 		return nil, fmt.Errorf("read the free disk space: %w", err)
 	} else if hard && !freesSpace(c) && !changesNodes(c) {
@@ -125,7 +135,7 @@ func leaderStarted(node string) func(term uint64, now time.Time) []byte {
 // publish gives the state's events to the scheduler and to the hub, which wakes those who wait. It also closes the
 // connections of revoked sites.
 func (s *Server) publish(events []state.Event) {
-	events = s.takeFileEvents(events)
+	events = s.takeOwnEvents(events)
 	s.changes.Add(events)
 	s.chains.Add(events)
 	out := make([]watch.Event, len(events))

@@ -32,6 +32,7 @@ func (s *Server) openPort(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.nodeIdentity = node
 	s.port, err = peer.Listen(peer.Config{
 		Open:      func(_, _ string) (net.Listener, error) { return s.peers, nil },
 		Advertise: s.peerAddress(), Dial: s.cfg.Dial, TLS: node.PeerTLS(), PeerID: node.PeerID,
@@ -92,7 +93,7 @@ func (s *Server) buildNodes(guard *auth.Guard) {
 		ID: s.identity.Cluster, Self: s.describeSelf(), KeyDir: s.dir("pki"),
 		Replica: s.replica, Port: s.port, Dial: s.cfg.Dial, Log: s.log, State: s.state, Hashes: &s.hashes, Guard: guard,
 		Files: s.allFiles, Addresses: s.expectedAddresses, Disk: s.disk, WallClock: s.cfg.WallClock, Now: s.log.now,
-		Logger: s.cfg.Logger.With("part", "cluster"),
+		Logger: s.cfg.Logger.With("part", "cluster"), OwnLines: s.ownLines,
 	})
 	s.registry.MustRegister(s.nodes.Metrics()...)
 }

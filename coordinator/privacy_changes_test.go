@@ -66,6 +66,8 @@ var changes = map[route][]string{
 	{"POST", "/api/v1/definitions/:name/check"}:   {`{"parameters":{"data":["consort:JOB/answer"]}}`},
 	{"PUT", "/api/v1/closed"}:                     {`{"kind":"definition","name":"MARK-code","closed":true}`},
 	{"PUT", "/api/v1/account/webhook"}:            {`{"url":""}`},
+	{"PUT", "/api/v1/account/alerts"}:             {`{"alerts":"webhook"}`},
+	{"POST", "/admin/alerts"}:                     {"alerts=webhook"},
 	{"POST", "/jobs/:id/share"}:                   {"user=bob", "days=9", "remove-group=users"},
 	{"POST", "/api/v1/jobs/:id/links"}:            {`{"days":9}`},
 	{"PATCH", "/api/v1/jobs/:id/sharing"}:         {`{"addUsers":["alice","bob"]}`},
@@ -102,11 +104,22 @@ var changes = map[route][]string{
 	{"PATCH", "/api/v1/sweeps/:name/sharing"}:     {`{"addUsers":["alice","bob"]}`},
 	{"DELETE", "/api/v1/sweeps/:name"}:            {""},
 
+	{"PUT", "/api/v1/groups/:name/budget"}:    {`{"after":"2020-01","before":"2039-01","coreHours":0}`},
+	{"DELETE", "/api/v1/groups/:name/budget"}: {""},
+	{"POST", "/usage/budget"}:                 {"group=users&from=2020-01&to=2039-01&hours=0"},
+
 	{"POST", "/sweeps/:name/retry"}:  {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
 	{"POST", "/sweeps/:name/delete"}: {""},
 	{"POST", "/sweeps/:name/keep"}:   {"until=2030-01-01"},
 	{"POST", "/sweeps/:name/share"}:  {"user=bob"},
+
+	{"PUT", "/api/v1/sites/:name/downtime"}:    {`{"end":"2100-01-01T00:00:00Z","reason":"stolen"}`},
+	{"DELETE", "/api/v1/sites/:name/downtime"}: {""},
+	{"POST", "/api/v1/sites/:name/tests"}:      {""},
+	{"PUT", "/api/v1/announcement"}:            {`{"text":"stolen"}`},
+	{"POST", "/site/:site"}:                    {"do=plan&end=2100-01-01&reason=stolen", "do=drain", "do=test"},
+	{"POST", "/announcement"}:                  {"text=stolen"},
 
 	{"POST", "/publish/:code/sites"}:                    {"grant=paris"},
 	{"POST", "/publish/:code/delete"}:                   {""},
@@ -115,6 +128,18 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/definitions/:name/sites/:site"}: {""},
 	{"DELETE", "/api/v1/aliases/:name"}:                 {""},
 	{"POST", "/api/v1/uploads/check"}:                   {`{"definition":"MARK-code","files":[{"size":1}]}`},
+
+	{"POST", "/api/v1/removals"}:    {`{"kind":"user","name":"NAME"}`, `{"kind":"definition","name":"MARK-code"}`},
+	{"POST", "/admin/users"}:        {"name=carol"},
+	{"POST", "/admin/users/:name"}:  {"do=save&roles=operator", "do=invite", "do=revoke&token=TOKEN", "do=remove&sure=yes"},
+	{"POST", "/admin/groups"}:       {"name=radio"},
+	{"POST", "/admin/groups/:name"}: {"do=save&title=stolen&share=1", "do=remove&sure=yes"},
+	{"POST", "/admin/sites/:site"}:  {"do=access&users=bob", "do=close", "do=revoke&sure=yes", "do=remove&sure=yes"},
+	{"POST", "/admin/codes/:code"}:  {"do=access&users=bob", "do=close", "do=remove&sure=yes"},
+
+	{"POST", "/api/v1/cluster/backup/state"}: {""},
+	{"POST", "/api/v1/cluster/backup/files"}: {`{"sha256":[]}`},
+	{"PUT", "/api/v1/cluster/backup/last"}:   {`{"time":"2026-01-31T12:00:00Z"}`},
 
 	{"POST", "/api/v1/imports/applications"}: {
 		`{"name":"portal","tokenSha256":"` + strings.Repeat("ab", 32) + `","codes":["MARK-code"]}`,
@@ -210,7 +235,7 @@ func (w *privacy) snapshot() string {
 		}
 	}
 	for _, path := range []string{
-		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions",
+		"/users", "/groups", "/tokens?user=*", "/access", "/provenance/retractions", "/definitions", "/budgets",
 	} {
 		read(path)
 	}
@@ -232,7 +257,10 @@ func TestEventsOfOthers(t *testing.T) {
 			if stream.StatusCode == http.StatusOK {
 				w.create(alice, "RUN")
 				end = w.create(bob, "RUN")
-			} else if stream.StatusCode != http.StatusNotFound {
+				if path == "/sites/live" { // it has no jobs, so its last part is the end
+					end = "</ul>"
+				}
+			} else if stream.StatusCode != http.StatusNotFound && (path != "/admin/live" || stream.StatusCode != http.StatusForbidden) {
 				t.Errorf("%s: status %d", path, stream.StatusCode)
 			}
 			text := readUntil(t, stream.Body, end)

@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/atomicfile"
 	"consort/shared/backupfile"
+	"consort/shared/backupstore"
 )
 
 // Values of Identity.Unfinished. With one of them, no node starts in the folder, and the command can be repeated.
@@ -39,14 +40,18 @@ func checkFinished(dir string, id replica.Identity) error {
 	return fmt.Errorf(`"consort cluster recover" has not finished in %s; run it again`, dir)
 }
 
-// Restore makes the data folder of a cluster of one from a backup. dir must be empty, or be left by a Restore that
+// Rebuild describes the data folder that Restore or Recover makes the only node of its cluster.
+type Rebuild struct {
+	Dir string
+	// NewKeys also replaces the SSH host key and the cluster's secret, for example because a node was stolen.
+	NewKeys bool
+	Logger  *slog.Logger
+}
+
+// Restore makes the data folder of a cluster of one from a backup. It must be empty, or be left by a Restore that
 // failed.
-func Restore(ctx context.Context, from io.Reader, dir string, log *slog.Logger) (s backupfile.Summary, err error) {
-	backup, err := backupfile.NewReader(from)
-	if err != nil {
-		return s, err
-	}
-	f := &stoppedFolder{dir: dir, log: log}
+func Restore(ctx context.Context, backup *backupstore.Backup, r Rebuild) (s backupfile.Summary, err error) {
+	dir, f := r.Dir, &stoppedFolder{dir: r.Dir, newKeys: r.NewKeys, log: r.Logger}
 	switch f.identity, err = replica.ReadIdentity(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		f.identity = replica.Identity{Cluster: backup.Header.Cluster, Node: pki.NewID(), Unfinished: restoring}
@@ -67,8 +72,8 @@ func Restore(ctx context.Context, from io.Reader, dir string, log *slog.Logger) 
 
 // Recover makes a stopped node a cluster of one, after most voters were lost for ever. It keeps all that the node has
 // received. It refuses while another node answers.
-func Recover(ctx context.Context, dir string, dial peer.Dialer, log *slog.Logger) (err error) {
-	f := &stoppedFolder{dir: dir, log: log}
+func Recover(ctx context.Context, r Rebuild, dial peer.Dialer) (err error) {
+	dir, f := r.Dir, &stoppedFolder{dir: r.Dir, newKeys: r.NewKeys, log: r.Logger}
 	switch f.identity, err = replica.ReadIdentity(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s is not the data folder of a coordinator", dir)
@@ -95,6 +100,7 @@ func Recover(ctx context.Context, dir string, dial peer.Dialer, log *slog.Logger
 // stoppedFolder is a data folder in which no node runs.
 type stoppedFolder struct {
 	dir      string
+	newKeys  bool
 	log      *slog.Logger
 	identity replica.Identity
 	lock     *replica.DirLock
@@ -150,13 +156,13 @@ func (f *stoppedFolder) openState() (err error) {
 	return f.state.WaitChecked(context.Background()) // Close would wait for it, too
 }
 
-func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupfile.Reader) (backupfile.Summary, error) {
+func (f *stoppedFolder) restoreFiles(ctx context.Context, backup *backupstore.Backup) (backupfile.Summary, error) {
 	files, err := content.Open(content.Config{Dir: f.path("content"), Logger: f.log})
 	if err != nil {
 		return backupfile.Summary{}, err
 	}
 	return backup.Files(func(_ string, size int64, r io.Reader) error {
-		_, err := files.Put(ctx, r, size) // the checksum of the backup shows whether these are the right bytes
+		_, err := files.Put(ctx, r, size) // the backup checks whether these are the right bytes
 		return err
 	})
 }
@@ -197,12 +203,20 @@ func (f *stoppedFolder) replicaConfig(id replica.Identity) replica.Config {
 	return replica.Config{Dir: f.path("raft"), Identity: id, Machine: machine{f.state}, Logger: f.log}
 }
 
+func (f *stoppedFolder) replaceKeys() error {
+	if !f.newKeys {
+		return nil
+	}
+	return pki.ReplaceKeys(f.path("pki"))
+}
+
 // becomeOnlyNode gives the folder a new node id, certificate authority and log. So no earlier node can mix its log with
-// the new one. All that sites and users know stays the same.
+// the new one. Sites and users keep their keys and tokens.
 func (f *stoppedFolder) becomeOnlyNode(ctx context.Context, clusterID string) error {
 	id := replica.Identity{Cluster: clusterID, Node: pki.NewID()}
 	return runSteps(ctx,
 		f.state.MarkRestored,
+		f.replaceKeys,
 		func() error { return pki.ReplaceAuthority(f.path("pki"), id.Cluster, id.Node) },
 		func() error { return replica.BeginNewLog(f.replicaConfig(id)) },
 		func() error { return atomicfile.SyncDir(f.dir) },

@@ -19,11 +19,15 @@ import (
 	apisites "consort/coordinator/api/sites"
 	"consort/coordinator/api/uws"
 	"consort/coordinator/api/web"
+	"consort/coordinator/api/web/adminpage"
 	"consort/coordinator/api/web/authorpage"
 	"consort/coordinator/api/web/codeform"
 	"consort/coordinator/api/web/helppage"
 	"consort/coordinator/api/web/jobpage"
+	"consort/coordinator/api/web/managepage"
+	"consort/coordinator/api/web/sitepage"
 	"consort/coordinator/api/web/sweeppage"
+	"consort/coordinator/api/web/usagepage"
 	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
@@ -31,6 +35,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
+	"consort/coordinator/sitestatus"
 )
 
 // routes returns the routes of all APIs and pages.
@@ -55,7 +60,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 	crates := provformat.Crates{Jobs: s.jobs, Provenance: records, Authority: authority}
 	lists := uws.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Provenance: records, Crates: crates, Authority: authority,
-		Guard:       guard,
+		Guard: guard, BudgetWarnings: s.usage.Warnings,
 		SilentSince: s.presence.SilentSince, Explain: s.scheduler.Explain, Available: s.ready, Started: time.Now(),
 	}
 	provSAP := apiprov.New(apiprov.Config{Provenance: records, Crates: crates})
@@ -65,8 +70,9 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 		rest.New(rest.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
-			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps,
-			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard),
+			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
+			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
+			SiteStatus: s.siteStatus(guard),
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -78,6 +84,12 @@ func (s *Server) imports(guard *auth.Guard) *imports.Service {
 	return imports.New(imports.Config{
 		Log: s.log, State: s.state, Accounts: s.accounts, Files: s.allFiles, Disk: s.files, Jobs: s.jobs,
 		Definitions: s.definitions, Guard: guard,
+	})
+}
+
+func (s *Server) siteStatus(guard *auth.Guard) *sitestatus.Service {
+	return sitestatus.New(sitestatus.Config{
+		State: s.state, Sites: s.sites, Definitions: s.definitions, Guard: guard, Now: s.cfg.WallClock,
 	})
 }
 
@@ -116,7 +128,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	form, err := codeform.New(codeform.Config{
 		Jobs: s.jobs, Definitions: s.definitions, Scheduler: s.scheduler, Guard: guard, Files: s.allFiles,
-		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes,
+		Sweeps: s.sweeps, FormKey: s.secret.Key("forms"), PublicCodes: s.cfg.Web.PublicCodes, Usage: s.usage,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("page of a code: %w", err)
@@ -135,16 +147,36 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	if err != nil {
 		return nil, fmt.Errorf("page of a sweep: %w", err)
 	}
+	sites, err := sitepage.New(sitepage.Config{
+		Status: s.siteStatus(guard), Sites: s.sites, Accounts: s.accounts, Guard: guard, Feeds: feeds,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("pages of the sites: %w", err)
+	}
+	use, err := usagepage.New(s.usage, s.Provenance)
+	if err != nil {
+		return nil, fmt.Errorf("page of the use: %w", err)
+	}
 	authors, err := authorpage.New(s.definitions, s.scheduler)
 	if err != nil {
 		return nil, fmt.Errorf("pages for authors: %w", err)
+	}
+	overview, err := adminpage.New(adminpage.Config{Attention: s.attention, Accounts: s.accounts, Feeds: feeds})
+	if err != nil {
+		return nil, fmt.Errorf("overview for operators: %w", err)
+	}
+	manage, err := managepage.New(managepage.Config{
+		Accounts: s.accounts, Sites: s.sites, Definitions: s.definitions, Guard: guard,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("pages for operators: %w", err)
 	}
 	help, err := helppage.New()
 	if err != nil {
 		return nil, fmt.Errorf("help pages: %w", err)
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
-	return []api.RouteGroup{lists, form, job, sweep, authors, help}, nil
+	return []api.RouteGroup{lists, form, job, sweep, sites, use, authors, overview, manage, help}, nil
 }
 
 // openID returns the providers at which users can log in.

@@ -10,6 +10,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/software"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 )
 
 // launchFile in meta/ is emptied just before the code starts. So a module, launcher or container that fails is not
@@ -104,5 +105,5 @@ func (dir folder) launchOffset() int64 {
 
 // softwareFailure allows another attempt, because another node or site may have the software.
 func (a *Attempt) softwareFailure(reason string) error {
-	return failf(definition.ClassSiteTransient, "site %s could not provide the software%s", a.rt.Site, reasonSuffix(reason))
+	return failf(definition.ClassSiteTransient, "%s%s", siteapi.SoftwareFailure(a.rt.Site), reasonSuffix(reason))
 }

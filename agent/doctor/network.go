@@ -128,7 +128,11 @@ func checkIdentity(ctx context.Context, site agent.Config) []Result {
 		return []Result{problem("site key", err.Error(), "run chmod 600 on it, or restore it from a copy")}
 	}
 	all := []Result{checkKey(ctx, site, key)}
-	for _, server := range site.SFTP {
+	pinned, err := site.PinnedSFTP()
+	if err != nil {
+		return append(all, problem("SFTP", err.Error(), "let the agent's account read this file"))
+	}
+	for _, server := range pinned {
 		all = append(all, checkSFTP(ctx, site.Site, server, key))
 	}
 	return all

@@ -44,9 +44,11 @@ type Policy struct {
 	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Cache       Cache               `toml:"cache,omitempty"`       // where codes keep what they download
+	Energy      *Energy             `toml:"energy,omitempty"`      // factors for the estimate of energy; missing: it is unknown
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 
 	ModulesInit string `toml:"modules_init,omitempty"` // script that defines the command module
+	Tests       bool   `toml:"tests,omitempty"`        // the site runs the test jobs of the codes that it allows
 
 	Ignored  config.Errors `toml:"-"` // unknown tables that do not stop an agent; see config.SplitIgnored
 	Warnings []string      `toml:"-"` // about values that may not be meant as they are read
@@ -93,7 +95,7 @@ type Request struct {
 type Refusal struct {
 	Rule int // number of the rule in the file, from 1; 0: no rule is for the definition
 	// Clause is the key of the clause: definition, drafts, digest, version, owners, max_cores, max_memory,
-	// max_duration, max_output or fetch.urls.
+	// max_duration, max_output, fetch.urls or tests.
 	Clause string
 	Why    string // for people
 }
@@ -183,6 +185,9 @@ func (p *Policy) emptyLimits(where *config.Positions) []problem {
 // most clauses allow it. A rule that selects a fitting part of the batch system is preferred, and among these a rule
 // that is not blocked. The caller enforces the rule's limits.
 func (p *Policy) Match(r Request) (int, error) {
+	if r.Owner == siteapi.TestOwner && !p.Tests {
+		return 0, &Refusal{Clause: "tests", Why: "the site runs no test jobs"}
+	}
 	for _, text := range r.URLs {
 		if _, _, found := FindData(p.Data, text); found {
 			continue
@@ -243,7 +248,8 @@ func (rule *Rule) firstRefusal(r Request) (passed int, clause, why string) {
 		{"drafts", !r.Draft, rule.Drafts, "the rule does not allow drafts"},
 		{"digest", len(rule.Digests) == 0, slices.Contains(rule.Digests, r.Digest), unlisted(r.Digest)},
 		{"version", len(rule.Versions) == 0, rule.allowsVersion(r.Version) && !rule.digestChanged(r), rule.versionRefusal(r)},
-		{"owners", len(rule.Owners) == 0, slices.Contains(rule.Owners, r.Owner), unlisted(r.Owner)},
+		{"owners", len(rule.Owners) == 0, r.Owner == siteapi.TestOwner || slices.Contains(rule.Owners, r.Owner),
+			unlisted(r.Owner)},
 		{"max_cores", rule.MaxCores == 0, r.Cores <= rule.MaxCores,
 			fmt.Sprintf("the job needs %d cores; the limit is %d", r.Cores, rule.MaxCores)},
 		{"max_memory", rule.MaxMemory == 0, r.MemoryBytes <= int64(rule.MaxMemory),
@@ -320,6 +326,7 @@ func (p *Policy) problems() []problem {
 	all = append(all, p.Fetch.problems()...)
 	all = append(all, dataProblems(p.Data)...)
 	all = append(all, p.Cache.problems()...)
+	all = append(all, p.Energy.problems()...)
 	all = append(all, environmentProblems("environment", p.Environment)...)
 	return append(all, p.softwareProblems()...)
 }

@@ -295,7 +295,9 @@ func checkMetricNames(t *testing.T, dev *devServer) {
 	for _, m := range metricPattern.FindAllStringSubmatch(string(body), -1) {
 		have = append(have, m[1])
 	}
-	compareNames(t, "docs/reference/metrics.md", firstCells(t, "docs/reference/metrics.md", "Metrics"), have)
+	const page = "docs/reference/metrics.md"
+	have = append(have, "consort_attention") // which has series only while there are problems
+	compareNames(t, page, append(firstCells(t, page, "Metrics"), firstCells(t, page, "Metrics of the federation")...), have)
 }
 
 // firstCells returns the first cells of the tables in a section, if they are in backticks.

@@ -36,7 +36,10 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.run("a", "systemctl stop consort")
 	o.wantResult(first)
 	o.step("a", "start")
-	o.step("you", "backup")
+	for _, step := range []string{"backup token", "backup key", "backup", "check backup"} {
+		o.step("you", step)
+	}
+	o.run("you", "age -d -i backup.key backups/*.backup | tar -t | grep backup.json")
 
 	o.run("d", installPackage)
 	o.step("d", "prepare")
@@ -53,8 +56,14 @@ func TestOperatingPageWorks(t *testing.T) {
 	o.wantResult(first)
 	o.runJob()
 
+	o.step("a", "new keys")
+	o.step("a", "start")
+	o.wantResult(first)
+	o.runJob() // the agent has accepted the new host key
+	o.step("you", "backup")
+
 	o.step("a", "erase")
-	o.run("c", "cp -p ../you/consort-*.backup /var/tmp/consort.backup && test $(stat -c %a /var/tmp/*.backup) = 600")
+	o.run("c", "cp -a ../you/backups ../you/backup.key /var/tmp && test $(stat -c %a /var/tmp/backups/*.backup | uniq) = 600")
 	o.step("c", "restore")
 	o.setCommonName("c")
 	o.step("c", "start")
@@ -113,8 +122,10 @@ func (o *operator) addProxyAndUpgrade() {
 	o.retry("you", o.block("transfer"))
 }
 
+// wantThreeNodes waits until only the site can need attention. Its agent runs only during runJob.
 func (o *operator) wantThreeNodes() {
-	o.retry("you", "{\n"+o.block("check")+"\n} >check && ! grep Attention check && test $(grep -c ' same$' check) = 3")
+	o.retry("you", "{\n"+o.block("check")+"\n} >check && ! grep Attention check | grep -v 'site meudon has not answered' && "+
+		"test $(grep -c ' same$' check) = 3")
 }
 
 const enrolSite = `consort site add meudon | sed '$d; s/--token-file - .*/--token-file - --batch local/' | sh
@@ -163,7 +174,7 @@ install ../systemctl /usr/local/bin`
 const newKey = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
 
 func newOperator(t *testing.T) *operator {
-	testenv.Need(t, "haproxy", "openssl", "curl", "setpriv", "runuser", "useradd", "systemd-analyze")
+	testenv.Need(t, "haproxy", "openssl", "curl", "setpriv", "runuser", "useradd", "systemd-analyze", "age", "age-keygen")
 	names := []string{"a", "b", "c", "d", "proxy", "you"}
 	hosts, dir := testenv.NewHosts(t, len(names)), t.TempDir()
 	testenv.Build{}.Programs(t).CopyTo(t, dir)

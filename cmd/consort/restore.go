@@ -3,43 +3,46 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
-	"log/slog"
 	"net"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli"
 	"consort/coordinator"
+	"consort/shared/backupstore"
 )
 
 const nextSteps = "Start the coordinator without --join, then invite further nodes. " +
 	"Never start the earlier nodes again: delete their data folders."
 
 func newRestoreCommand() *cobra.Command {
-	return withDataFolder(&cobra.Command{
-		Use:   "restore FILE --data DIR",
+	cmd := withDataFolder(&cobra.Command{
+		Use:   "restore BACKUP --data DIR",
 		Short: "Make a data folder from a backup",
-		Long: `Make the data folder of a cluster of one from a file of "consort cluster backup". DIR must be empty. Stop all
-earlier nodes first. Users and sites keep their tokens and keys. Changes after the backup are lost.
+		Long: `Make the data folder of a cluster of one from a file of "consort cluster backup", or from the newest backup in a
+folder. DIR must be empty. Stop all earlier nodes first. Users and sites keep their tokens and keys. Changes after the
+backup are lost.
 
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster restore consort.backup --data /var/lib/consort",
 		Args:    cobra.ExactArgs(1),
 	}, restore)
+	cli.AddIdentityFlag(cmd)
+	return cmd
 }
 
-func restore(cmd *cobra.Command, dir string, log *slog.Logger) error {
-	file, err := os.Open(cmd.Flags().Arg(0))
+func restore(cmd *cobra.Command, r coordinator.Rebuild) error {
+	backup, err := cli.OpenBackup(cmd, cmd.Flags().Arg(0))
 	if err != nil {
 		return err
 	}
-	defer file.Close()
-	s, err := coordinator.Restore(cmd.Context(), bufio.NewReader(file), dir, log)
+	defer backup.Close()
+	backup.Unreadable = func(err *backupstore.FileError) { r.Logger.Warn("a stored file is not restored", "error", err) }
+	s, err := coordinator.Restore(cmd.Context(), backup, r)
 	if err != nil {
-		return fmt.Errorf("restore %s: %w", file.Name(), err)
+		return fmt.Errorf("restore %s: %w", backup.Path, err)
 	}
 	cmd.PrintErrf("Cluster %s is restored as it was at %s UTC, with %d of %d files.\n%s\n",
 		s.Cluster, s.Time.Format(time.DateTime), s.Files, s.Files+s.Missing, nextSteps)
@@ -50,14 +53,16 @@ func newRecoverCommand() *cobra.Command {
 	return withDataFolder(&cobra.Command{
 		Use:   "recover --data DIR",
 		Short: "Continue with one node after most were lost",
-		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever: it cannot be undone.
+		Long: `Make a stopped node a cluster of one. Use this only if most nodes are lost for ever, or with --new-keys after a node
+was stolen. It cannot be undone.
+
 The node keeps all changes and files that it has received. Those that only the lost nodes had are lost.
 
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster recover --data /var/lib/consort",
 		Args:    cobra.NoArgs,
-	}, func(cmd *cobra.Command, dir string, log *slog.Logger) error {
-		if err := coordinator.Recover(cmd.Context(), dir, new(net.Dialer).DialContext, log); err != nil {
+	}, func(cmd *cobra.Command, r coordinator.Rebuild) error {
+		if err := coordinator.Recover(cmd.Context(), r, new(net.Dialer).DialContext); err != nil {
 			return err
 		}
 		cmd.PrintErrf("This node is now a cluster of one.\n%s\n", nextSteps)
@@ -66,15 +71,20 @@ The command needs no server. Run it as the user of the coordinator. If it is int
 }
 
 // withDataFolder completes a command that changes the folder of --data.
-func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, string, *slog.Logger) error) *cobra.Command {
+func withDataFolder(cmd *cobra.Command, run func(*cobra.Command, coordinator.Rebuild) error) *cobra.Command {
 	dir := cmd.Flags().String("data", "", "data `folder` of the coordinator (required)")
+	newKeys := cmd.Flags().Bool("new-keys", false, "also replace the SSH host key and cluster.key, after a theft")
 	_ = cmd.MarkFlagRequired("data")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		log, err := newLogger(cmd.ErrOrStderr(), "text", "warn")
 		if err != nil {
 			return err
 		}
-		return run(cmd, *dir, log)
+		if err := run(cmd, coordinator.Rebuild{Dir: *dir, NewKeys: *newKeys, Logger: log}); err != nil || !*newKeys {
+			return err
+		}
+		cmd.PrintErrln("All keys of the cluster are new. docs/operators/recover.md lists the secrets that you must replace.")
+		return nil
 	}
 	return cmd
 }

@@ -29,6 +29,8 @@ var ErrExists = errors.New("the name is in use")
 type State interface {
 	View(func(*state.View) error) error
 	Level() uint32 // the feature level of the cluster
+	Queued(afterUs int64, limit int) []*state.ActiveJob
+	OpenAttempts(site string) []state.OpenAttempt
 }
 
 // Config wires a Service.
@@ -73,13 +75,13 @@ func (s *Service) read(ctx context.Context, p auth.Principal, a auth.Action, o a
 	return s.cfg.Accounts, s.cfg.Log.WaitRead(ctx)
 }
 
-// Users returns all users, by name.
+// Users returns all users but the removed ones, by name.
 func (s *Service) Users(ctx context.Context, p auth.Principal) ([]*state.User, error) {
 	a, err := s.read(ctx, p, auth.ReadAccounts, auth.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	return a.Users(), nil
+	return slices.DeleteFunc(a.Users(), func(u *state.User) bool { return u.RemovedUs > 0 }), nil
 }
 
 // Account is a user with its limits, and what its jobs use of them.
@@ -326,7 +328,7 @@ const (
 // TokenState returns whether a token can be used: TokenValid, TokenExpired or TokenRevoked.
 func (s *Service) TokenState(t *state.Token) string {
 	switch {
-	case s.cfg.Accounts.IsRevoked(t):
+	case s.cfg.Accounts.IsRevoked(t), s.cfg.Accounts.User(t.User).GetRemovedUs() > 0:
 		return TokenRevoked
 	case t.ExpiresUs > 0 && t.ExpiresUs <= s.cfg.WallClock().UnixMicro():
 		return TokenExpired

@@ -71,6 +71,8 @@ type Config struct {
 	Former Former
 	// Brand is the name and the logo on all pages. Default: Consort's name.
 	Brand page.Brand
+	// Announcement returns the text that all pages show, or "". Default: there is none.
+	Announcement func() string
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
 	// is for a server on one person's machine (consort dev).
 	LocalOnly bool

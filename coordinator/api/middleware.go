@@ -158,6 +158,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
+	info.Announcement = s.cfg.Announcement
 	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
 	return c.Next()
 }
@@ -235,6 +236,8 @@ func (s *Server) authenticate(c *fiber.Ctx) error {
 	p.Client, p.Link = request.Client(c), page.Link(c)
 	info := request.GetInfo(c)
 	info.Principal, info.IsAuthor = p, s.cfg.Guard.Allow(p, auth.UploadDefinition, auth.Cluster) == nil
+	info.IsAdmin = s.cfg.Guard.Allow(p, auth.ReadAttention, auth.Cluster) == nil
+	info.ReadsCluster = info.IsAdmin && s.cfg.Guard.Allow(p, auth.ReadCluster, auth.Cluster) == nil
 	if !p.Anonymous {
 		c.Set("X-Vo-Authenticated", p.Name)
 	}

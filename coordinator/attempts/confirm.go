@@ -43,7 +43,7 @@ func (s *Service) Grant(
 func (s *Service) grantPart(
 	ctx context.Context, site string, leases []siteapi.AttemptRef,
 ) (refused []siteapi.AttemptRef, err error) {
-	body := &command.GrantLeases{Site: site, WorkFolderId: s.cfg.Presence.Poll(site).WorkFolderID}
+	body := &command.GrantLeases{Site: site, WorkFolderId: s.cfg.Presence.Poll(site).WorkFolderID, Energy: s.energyOf(site)}
 	for _, ref := range leases {
 		body.Leases = append(body.Leases, &command.Lease{Job: ref.Job, Epoch: ref.Epoch})
 	}
@@ -64,6 +64,18 @@ func (s *Service) grantPart(
 	}
 	s.dropUnconfirmed(refused...)
 	return refused, nil
+}
+
+// energyOf returns the factors of a site's policy, if it has valid ones and the feature level has a place for them.
+func (s *Service) energyOf(site string) *command.Energy {
+	e := s.cfg.Presence.Poll(site).Energy
+	if e == nil || s.cfg.State.Level() < command.LevelOperations {
+		return nil
+	}
+	if key, _ := e.Problem(); key != "" {
+		return nil
+	}
+	return &command.Energy{WattsPerCore: e.WattsPerCore, WattsPerGpu: e.WattsPerGPU, Pue: e.PUE, GramsPerKwh: e.GramsPerKWh}
 }
 
 func (s *Service) addUnconfirmed(site string, leases []siteapi.AttemptRef) {

@@ -57,6 +57,7 @@ func (s *Service) resumeUnknown(
 	if err == nil && needs.MayContinue(s.cfg.Presence.Poll(site)) {
 		err = command.DoIfCurrent(ctx, s.cfg.Log, &command.GrantLeases{
 			Site: site, WorkFolderId: workFolder, Resume: true, Leases: []*command.Lease{{Job: ref.Job, Epoch: ref.Epoch}},
+			Energy: s.energyOf(site),
 		})
 	}
 	s.warn("continue an attempt that is not in the backup", ref, err)

@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 )
 
 // Action is something that needs a right.
@@ -34,6 +35,7 @@ const (
 	ReadSites                      // Cluster
 	ManageSite                     // Site: add, revoke or drain it, give it a new key, choose who may use it
 	UseSite                        // Site: whether jobs of the principal may run there
+	ReadUsage                      // Cluster: the sums of use and the budgets of all; Site: those of the site
 	ReadOwnAccount                 // Cluster: the own address, roles and groups, and the jobs that use the most space
 	ReadAccounts                   // Cluster: users, groups and access rules
 	ManageAccounts                 // Cluster
@@ -42,20 +44,24 @@ const (
 	SetWebhook                     // User: choose where the user gets notices of jobs
 	PutJobFirst                    // Cluster: put a job before the jobs of all owners
 	ReadCluster                    // Cluster: the status of the coordinators
-	ManageCluster                  // Cluster: add and remove coordinators, get their keys and all data
+	ReadAttention                  // Site: what needs attention there; Cluster: at any site at all
+	ManageCluster                  // Cluster: add and remove coordinators
+	Remove                         // Cluster: remove a user, a site or a definition for ever
+	Backup                         // Cluster: get the keys and all data
 	Import                         // Cluster: add the jobs and accounts of another system
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
 // be used for every action.
 var scopes = map[string][]Action{
+	state.ScopeBackup: {Backup},
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts, ReadOwnAccount,
+		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
+		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
 	},
 }
 
@@ -64,6 +70,7 @@ type Object struct {
 	kind    objectKind
 	name    string         // of the owner, definition, site or user
 	code    string         // the definition of a job
+	site    string         // of the last attempt of a job
 	gone    bool           // a deleted job
 	public  bool           // an imported job that everybody may read at its former addresses
 	sharing *state.Sharing // of a job; may be nil
@@ -85,7 +92,7 @@ var Cluster Object
 // Job returns a job as an object. A deleted job has no owner any more.
 func Job(j *state.Job) Object {
 	return Object{
-		kind: jobObject, name: j.Owner, code: j.Definition, gone: j.Deleted, sharing: j.Sharing,
+		kind: jobObject, name: j.Owner, code: j.Definition, site: j.Site, gone: j.Deleted, sharing: j.Sharing,
 		public: j.IsAsImported() && j.Former.Public && !j.Deleted,
 	}
 }
@@ -179,6 +186,9 @@ func (g *Guard) Codes(p Principal) []string { return g.accounts.Token(p.Token).G
 
 // hasRight is the policy.
 func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
+	if p.Name == siteapi.TestOwner { // authors choose the inputs of tests and read the results, so it reads no job
+		return a == CreateJob || a == ReadDefinition
+	}
 	user := g.userOf(p)
 	if user.has(state.RoleOperator) {
 		return true
@@ -194,7 +204,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:
-		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user))
+		return auditor || !o.gone && (allowed && o.name == p.Owner() || g.isSharedWith(o, p, user) || g.looksAfter(p, user, o))
 	case ReadSources, ReadPlace:
 		return auditor || allowed && !o.gone && o.name == p.Owner()
 	case ChangeJob:
@@ -207,6 +217,8 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return (p.Anonymous || user != nil) && g.isListed(p, user, o)
 	case ReadUse:
 		return auditor || user.has(state.RoleAuthor+o.name)
+	case ReadUsage:
+		return auditor || o.kind == siteObject && user.has(state.RoleSiteAdmin+o.name)
 	case UploadDefinition:
 		return user != nil && slices.ContainsFunc(user.Roles, isAuthorRole)
 	case AddDefinition:
@@ -215,17 +227,22 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return user.has(state.RoleAuthor + o.name)
 	case ManageSite:
 		return user.has(state.RoleSiteAdmin + o.name)
+	case ReadAttention:
+		return auditor || user.has(state.RoleSiteAdmin+o.name) ||
+			o.kind == clusterObject && user != nil && slices.ContainsFunc(user.Roles, isSiteAdminRole)
 	case ReadAudit:
 		return auditor || user != nil && o.kind == userObject && user.Name == o.name
 	case ManageTokens, SetWebhook:
 		return user != nil && user.Name == o.name
 	}
-	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Import: only operators
+	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Remove, Backup, Import: only operators
 }
 
 func isAuthorRole(role string) bool {
 	return role == state.RoleNewAuthor || strings.HasPrefix(role, state.RoleAuthor)
 }
+
+func isSiteAdminRole(role string) bool { return strings.HasPrefix(role, state.RoleSiteAdmin) }
 
 // account is a user who is not disabled; nil for anonymous callers and unknown users.
 type account struct{ *state.User }
@@ -242,6 +259,12 @@ func (g *Guard) userOf(p Principal) *account {
 }
 
 func (u *account) has(role string) bool { return u != nil && slices.Contains(u.Roles, role) }
+
+// looksAfter reports whether a job is a test at the user's site, or of the user's code at a site that the user may use.
+func (g *Guard) looksAfter(p Principal, user *account, job Object) bool {
+	return job.name == siteapi.TestOwner && (user.has(state.RoleSiteAdmin+job.site) ||
+		user.has(state.RoleAuthor+job.code) && g.isListed(p, user, Site(job.site)))
+}
 
 // isSharedWith reports whether a job is shared with a user or one of its groups, or by the link that p has opened. The
 // links to the jobs of a disabled user do not work.
@@ -260,7 +283,8 @@ func (g *Guard) isSharedWith(job Object, p Principal, user *account) bool {
 // HasAccount reports whether there is a user or group with this name.
 func (g *Guard) HasAccount(r state.Reader) bool {
 	if !r.IsGroup {
-		return g.accounts.User(r.Name) != nil
+		u := g.accounts.User(r.Name)
+		return u != nil && u.RemovedUs == 0
 	}
 	return r.Name == state.GroupUsers || // which has a record only if it has a limit
 		slices.ContainsFunc(g.accounts.Groups(), func(group *state.Group) bool { return group.Name == r.Name })

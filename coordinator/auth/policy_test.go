@@ -96,6 +96,11 @@ func TestPolicy(t *testing.T) {
 		{"list sites", auth.ReadSites, auth.Cluster, "+++++.++++", "?"},
 		{"manage paris", auth.ManageSite, auth.Site("paris"), "..+.+.?+.?", "?"},
 		{"manage lyon", auth.ManageSite, auth.Site("lyon"), "....+.?+.?", "?"},
+		{"see the use at paris", auth.ReadUsage, auth.Site("paris"), "..+++.?+.?", "?"},
+		{"see the use of all", auth.ReadUsage, auth.Cluster, "...++.?+.?", "?"},
+		{"see what needs attention at paris", auth.ReadAttention, auth.Site("paris"), "..+++.?+.?", "?"},
+		{"see what needs attention at lyon", auth.ReadAttention, auth.Site("lyon"), "...++.?+.?", "?"},
+		{"see what needs attention anywhere", auth.ReadAttention, auth.Cluster, "..+++.?+.?", "?"},
 		{"run at paris", auth.UseSite, auth.Site("paris"), "+++++.++++", "+"},
 		{"run at lyon", auth.UseSite, auth.Site("lyon"), "+...+.?+.?", "?"},
 		{"run at the site for anonymous", auth.UseSite, auth.Site("open"), "....+.++.+", "+"},
@@ -137,7 +142,7 @@ func decision(err error) string {
 func TestScopes(t *testing.T) {
 	reading := []auth.Action{auth.ReadJob, auth.ReadSources, auth.ReadPlace, auth.ReadUse, auth.ReadDrafts,
 		auth.ListJobs, auth.ListAllJobs, auth.ReadDefinition, auth.ReadSites, auth.ReadAccounts, auth.ReadAudit,
-		auth.ReadOwnAccount}
+		auth.ReadOwnAccount, auth.ReadUsage}
 	jobs := append(slices.Clone(reading), auth.CreateJob, auth.ChangeJob, auth.ShareJob, auth.RetractAny)
 	for scope, allowed := range map[string][]auth.Action{
 		state.ScopeRead: reading, state.ScopeJobs: jobs,

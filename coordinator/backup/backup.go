@@ -48,32 +48,66 @@ func New(cfg Config) *Service { return &Service{cfg} }
 // Prepare checks the right to get a backup, and returns the function that writes it. That logs its errors: the receiver
 // only sees that the end is missing.
 func (s *Service) Prepare(ctx context.Context, p auth.Principal) (write func(io.Writer), err error) {
-	if err := s.cfg.Guard.Allow(p, auth.ManageCluster, auth.Cluster); err != nil {
+	header, err := s.begin(ctx, p)
+	if err != nil {
 		return nil, err
+	}
+	return s.writer(func(ctx context.Context, to io.Writer) error {
+		var files []content.File
+		w, err := s.writeState(to, header, func(_ *backupfile.Writer, f content.File) error {
+			files = append(files, f) // copying them can take hours, which is too long for a snapshot
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		missing, err := s.writeFiles(ctx, w, files)
+		if err != nil {
+			return err
+		}
+		if err := s.record(ctx, p, header.Time, missing); err != nil {
+			s.cfg.Logger.Warn("cannot record that a backup is complete", "error", err)
+		}
+		return w.Finish()
+	}), nil
+}
+
+func (s *Service) begin(ctx context.Context, p auth.Principal) (h backupfile.Header, err error) {
+	if err := s.cfg.Guard.Allow(p, auth.Backup, auth.Cluster); err != nil {
+		return h, err
 	}
 	keys, err := pki.ReadLastingKeys(s.cfg.KeyDir)
 	if err != nil {
-		return nil, err
+		return h, err
 	}
 	if _, err := command.Do(ctx, s.cfg.Log, p.Command(&command.RecordBackup{})); err != nil {
-		return nil, err
+		return h, err
 	}
-	header := backupfile.Header{Version: s.cfg.Version, Cluster: s.cfg.Cluster, Time: s.cfg.WallClock().UTC(), Keys: keys}
+	s.cfg.Logger.Info("a backup begins", "user", p.Name)
+	return backupfile.Header{Version: s.cfg.Version, Cluster: s.cfg.Cluster, Time: s.cfg.WallClock().UTC(), Keys: keys}, nil
+}
+
+// writer returns a function that writes until the node stops, and logs the error.
+func (s *Service) writer(write func(context.Context, io.Writer) error) func(io.Writer) {
 	return func(to io.Writer) {
 		ctx, cancel := s.cfg.Hub.UntilClosed(context.Background())
 		defer cancel()
-		s.cfg.Logger.Info("a backup begins", "user", p.Name)
-		if err := s.write(ctx, to, header); err != nil {
+		if err := write(ctx, to); err != nil {
 			s.cfg.Logger.Error("a backup has failed", "error", err)
 		}
-	}, nil
+	}
 }
 
-func (s *Service) write(ctx context.Context, to io.Writer, header backupfile.Header) error {
-	w, files, err := s.writeState(to, header)
-	if err != nil {
-		return err
+// record stores that a backup is complete, if the cluster can.
+func (s *Service) record(ctx context.Context, p auth.Principal, of time.Time, missing int) error {
+	if s.cfg.State.Level() < command.LevelOperations {
+		return nil
 	}
+	_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.RecordBackup{CompletedUs: of.UnixMicro(), MissingFiles: int64(missing)}))
+	return err
+}
+
+func (s *Service) writeFiles(ctx context.Context, w *backupfile.Writer, files []content.File) (missing int, err error) {
 	tries := awayTries
 	for _, file := range files {
 		r, openErr, err := s.openKeepingAlive(ctx, w, file.SHA256, tries)
@@ -83,32 +117,39 @@ func (s *Service) write(ctx context.Context, to io.Writer, header backupfile.Hea
 		case err == nil && !s.isDeleted(file.SHA256): // the rest is still worth a backup
 			s.cfg.Logger.Error("a file is missing in the backup", "sha256", file.SHA256, "error", openErr)
 			w.CountMissing()
+			missing++
 			err = w.KeepAlive()
 		}
 		if err != nil {
-			return err
+			return missing, err
 		}
 		if errors.Is(openErr, content.ErrAway) {
 			tries = 1 // the same node may have many more
 		}
 	}
-	return w.Finish()
+	return missing, nil
 }
 
-// writeState begins the backup, and lists its files. Copying them can take hours, which is too long for a snapshot.
-func (s *Service) writeState(to io.Writer, h backupfile.Header) (*backupfile.Writer, []content.File, error) {
+// writeState begins the backup, and calls use for each of its files.
+func (s *Service) writeState(
+	to io.Writer, h backupfile.Header, use func(*backupfile.Writer, content.File) error,
+) (*backupfile.Writer, error) {
 	snapshot, err := s.cfg.State.Snapshot()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer snapshot.Close()
 	w, err := backupfile.NewWriter(to, h, snapshot)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	var files []content.File
-	err = snapshot.UsedFiles(func(sum string, size int64) { files = append(files, content.File{SHA256: sum, Size: size}) })
-	return w, files, err
+	var useErr error
+	err = snapshot.UsedFiles(func(sum string, size int64) {
+		if useErr == nil {
+			useErr = use(w, content.File{SHA256: sum, Size: size})
+		}
+	})
+	return w, errors.Join(err, useErr)
 }
 
 // openKeepingAlive opens a file, which takes minutes if it is large and must be checked first. openErr is about

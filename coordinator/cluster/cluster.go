@@ -53,6 +53,8 @@ type Config struct {
 	// Disk returns the free bytes, and why the disk can take no new jobs; empty: it can.
 	Disk      func() (free uint64, problem string)
 	WallClock func() time.Time
+	// OwnLines returns what needs attention and only this node knows.
+	OwnLines func() []userapi.Attention
 	// Now is the cluster's time on the leader.
 	Now func() time.Time
 }

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/shared/config"
+	"consort/shared/userapi"
 )
 
 const (
@@ -31,6 +32,9 @@ type report struct {
 	StoreProblem string   // why it cannot use that store
 	Unfit        string   // why it should not lead, or ""
 	Unreached    []string // nodes that did not answer its last question
+
+	DiskProblem string              `json:",omitempty"`
+	Attention   []userapi.Attention `json:",omitempty"` // what only this node knows
 }
 
 // contact is the last report of a node.
@@ -94,7 +98,7 @@ func (s *Service) ownReport() report {
 	r := report{
 		Version: s.cfg.Self.Version, Level: s.cfg.Self.Level, Applied: s.cfg.Replica.Status().Applied, Free: free,
 		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
-		StoreProblem: s.cfg.Files.Problem(),
+		StoreProblem: s.cfg.Files.Problem(), DiskProblem: diskProblem, Attention: s.cfg.OwnLines(),
 	}
 	for _, n := range s.contacts.of(s.cfg.Replica.Others()) {
 		if !n.reachable {

@@ -3,7 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,14 +19,30 @@ func (s *Service) Status(ctx context.Context, p auth.Principal) (*userapi.Cluste
 	}
 	files := make(chan *userapi.Files, 1)
 	go func() { files <- s.cfg.Files.Status(ctx) }()
-	nodes, records, leader := s.askAll(ctx), s.records(), s.cfg.Replica.Status().LeaderID
+	nodes := s.askAll(ctx)
+	return s.describe(nodes, <-files), nil
+}
+
+// LastStatus is Status from the last reports and the last count of files. The caller checks who may see it.
+func (s *Service) LastStatus() *userapi.Cluster {
+	return s.describe(s.lastKnown(), s.cfg.Files.LastCount())
+}
+
+// describe returns the status. Its lines for attention are those that the nodes know, in no order.
+func (s *Service) describe(nodes []node, files *userapi.Files) *userapi.Cluster {
+	records, leader := s.records(), s.cfg.Replica.Status().LeaderID
 	status := &userapi.Cluster{
-		ID: s.cfg.ID, SeenBy: s.cfg.Self.Id, Level: s.cfg.State.Level(), Nodes: []userapi.Node{},
-		Problems: append(s.clusterProblems(nodes, leader), nodeProblems(nodes)...),
+		ID: s.cfg.ID, SeenBy: s.cfg.Self.Id, Level: s.cfg.State.Level(), Nodes: []userapi.Node{}, Files: files,
+		Problems:  []string{},
+		Attention: slices.Concat(s.clusterProblems(nodes, leader), nodeProblems(nodes), s.fileProblems(nodes, files)),
 	}
-	status.Files = <-files
-	status.Problems = append(status.Problems, s.fileProblems(nodes, status.Files)...)
+	for _, line := range status.Attention {
+		status.Problems = append(status.Problems, line.Title)
+	}
 	for _, n := range nodes {
+		if n.reachable {
+			status.Attention = append(status.Attention, n.Attention...)
+		}
 		record := records.Find(n.ID)
 		view := userapi.Node{
 			ID: n.ID, Address: n.Address, URL: record.GetUrl(), Leader: n.ID == leader && n.reachable, Voter: n.Voter,
@@ -38,62 +54,10 @@ func (s *Service) Status(ctx context.Context, p auth.Principal) (*userapi.Cluste
 		}
 		status.Nodes = append(status.Nodes, view)
 	}
-	return status, nil
+	return status
 }
 
 func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }
-
-func (s *Service) clusterProblems(nodes []node, leader string) []string {
-	problems := []string{}
-	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
-	voters, reachable := countVoters(nodes)
-	if leader == "" {
-		add("there is no leader: %d of %d voters answer, and %d are needed", reachable, voters, voters/2+1)
-	}
-	if voters > 0 && voters%2 == 0 {
-		add("%d voters survive no more failures than %d; add or remove a node", voters, voters-1)
-	}
-	for _, id := range s.differing() {
-		add(`node %s had another state than the others at the last comparison; run "consort cluster verify"`, id)
-	}
-	if level, err := commonLevel(nodes); err == nil && level > s.cfg.State.Level() {
-		add(`all nodes know feature level %d; it begins within a day, or with "consort cluster upgrade"`, level)
-	}
-	return problems
-}
-
-func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []string) {
-	for _, n := range nodes {
-		if n.reachable && n.StoreProblem != "" {
-			problems = append(problems, "node "+n.ID+" "+n.StoreProblem)
-		}
-		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
-			problems = append(problems, fmt.Sprintf("node %s has the file store %q, node %s has %q; make [files] the same",
-				n.ID, n.Store, s.cfg.Self.Id, own))
-		}
-	}
-	if files == nil {
-		return problems
-	}
-	add := func(count int, text string) {
-		if count > 0 {
-			problems = append(problems, fmt.Sprintf("%s: %d", text, count))
-		}
-	}
-	add(files.Lost, "files that are lost, without an intact copy")
-	add(files.Away, "files that cannot be read at the moment")
-	add(files.Unsafe, "files that are not safe, with only one copy within reach")
-	return problems
-}
-
-func nodeProblems(nodes []node) (problems []string) {
-	for _, n := range nodes {
-		if problem := n.problem(); problem != "" {
-			problems = append(problems, fmt.Sprintf("node %s at %s: %s", n.ID, n.Address, problem))
-		}
-	}
-	return problems
-}
 
 // Metrics returns the metrics about the cluster.
 func (s *Service) Metrics() []prometheus.Collector {

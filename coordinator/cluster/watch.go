@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/shared/retry"
+	"consort/shared/userapi"
 )
 
 const (
@@ -25,7 +26,7 @@ var ErrRemoved = errors.New("this node was removed from the cluster; " +
 // Watch asks the other nodes for reports until ctx ends. It logs new problems, and gives the leadership away if this node
 // has one.
 func (s *Service) Watch(ctx context.Context) {
-	var before []string
+	var before []userapi.Attention
 	reached := time.Now()
 	for {
 		nodes := s.askAll(ctx)
@@ -39,7 +40,7 @@ func (s *Service) Watch(ctx context.Context) {
 		now := nodeProblems(nodes)
 		for _, problem := range now {
 			if !slices.Contains(before, problem) {
-				s.cfg.Logger.Warn(problem)
+				s.cfg.Logger.Warn(problem.Title)
 			}
 		}
 		before = now

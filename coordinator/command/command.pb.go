@@ -113,6 +113,58 @@ func (Result_Code) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{1, 0}
 }
 
+type Remove_Kind int32
+
+const (
+	Remove_UNKNOWN    Remove_Kind = 0
+	Remove_USER       Remove_Kind = 1
+	Remove_SITE       Remove_Kind = 2
+	Remove_DEFINITION Remove_Kind = 3
+)
+
+// Enum value maps for Remove_Kind.
+var (
+	Remove_Kind_name = map[int32]string{
+		0: "UNKNOWN",
+		1: "USER",
+		2: "SITE",
+		3: "DEFINITION",
+	}
+	Remove_Kind_value = map[string]int32{
+		"UNKNOWN":    0,
+		"USER":       1,
+		"SITE":       2,
+		"DEFINITION": 3,
+	}
+)
+
+func (x Remove_Kind) Enum() *Remove_Kind {
+	p := new(Remove_Kind)
+	*p = x
+	return p
+}
+
+func (x Remove_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Remove_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+}
+
+func (Remove_Kind) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[1]
+}
+
+func (x Remove_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Remove_Kind.Descriptor instead.
+func (Remove_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11, 0}
+}
+
 type SetDefinitionStatus_Status int32
 
 const (
@@ -146,11 +198,11 @@ func (x SetDefinitionStatus_Status) String() string {
 }
 
 func (SetDefinitionStatus_Status) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[1].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
 }
 
 func (SetDefinitionStatus_Status) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[1]
+	return &file_coordinator_command_command_proto_enumTypes[2]
 }
 
 func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
@@ -159,7 +211,7 @@ func (x SetDefinitionStatus_Status) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetDefinitionStatus_Status.Descriptor instead.
 func (SetDefinitionStatus_Status) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Input_Source int32
@@ -204,11 +256,11 @@ func (x Input_Source) String() string {
 }
 
 func (Input_Source) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[2].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[3].Descriptor()
 }
 
 func (Input_Source) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[2]
+	return &file_coordinator_command_command_proto_enumTypes[3]
 }
 
 func (x Input_Source) Number() protoreflect.EnumNumber {
@@ -217,7 +269,7 @@ func (x Input_Source) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Input_Source.Descriptor instead.
 func (Input_Source) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type SetAccess_Kind int32
@@ -250,11 +302,11 @@ func (x SetAccess_Kind) String() string {
 }
 
 func (SetAccess_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[3].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
 }
 
 func (SetAccess_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[3]
+	return &file_coordinator_command_command_proto_enumTypes[4]
 }
 
 func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
@@ -263,7 +315,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79, 0}
 }
 
 type Value_Type int32
@@ -302,11 +354,11 @@ func (x Value_Type) String() string {
 }
 
 func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
 }
 
 func (Value_Type) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[4]
+	return &file_coordinator_command_command_proto_enumTypes[5]
 }
 
 func (x Value_Type) Number() protoreflect.EnumNumber {
@@ -315,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -357,11 +409,11 @@ func (x ImportOutcome_Kind) String() string {
 }
 
 func (ImportOutcome_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
 }
 
 func (ImportOutcome_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[5]
+	return &file_coordinator_command_command_proto_enumTypes[6]
 }
 
 func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
@@ -370,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -419,6 +471,12 @@ type Command struct {
 	//	*Command_AddSite
 	//	*Command_EnrolSite
 	//	*Command_RevokeSite
+	//	*Command_PlanDowntime
+	//	*Command_CancelDowntime
+	//	*Command_Announce
+	//	*Command_StartTests
+	//	*Command_EndTests
+	//	*Command_RequestTests
 	//	*Command_ForgetContent
 	//	*Command_ExpireRequests
 	//	*Command_HoldFolder
@@ -442,6 +500,7 @@ type Command struct {
 	//	*Command_DeleteGroup
 	//	*Command_MarkNotified
 	//	*Command_SetWebhook
+	//	*Command_SetAlerts
 	//	*Command_SetClosed
 	//	*Command_PutFirst
 	//	*Command_Migrate
@@ -456,10 +515,13 @@ type Command struct {
 	//	*Command_PassSweep
 	//	*Command_ResetRows
 	//	*Command_StartRows
+	//	*Command_CountStoredUse
+	//	*Command_SetBudget
 	//	*Command_AddApplicationUser
 	//	*Command_ImportJobs
 	//	*Command_StageImport
 	//	*Command_ImportUser
+	//	*Command_Remove
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -798,6 +860,60 @@ func (x *Command) GetRevokeSite() *RevokeSite {
 	return nil
 }
 
+func (x *Command) GetPlanDowntime() *PlanDowntime {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PlanDowntime); ok {
+			return x.PlanDowntime
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetCancelDowntime() *CancelDowntime {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CancelDowntime); ok {
+			return x.CancelDowntime
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAnnounce() *Announcement {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Announce); ok {
+			return x.Announce
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetStartTests() *StartTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_StartTests); ok {
+			return x.StartTests
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndTests() *EndTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_EndTests); ok {
+			return x.EndTests
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRequestTests() *RequestTests {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RequestTests); ok {
+			return x.RequestTests
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetForgetContent() *ForgetContent {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ForgetContent); ok {
@@ -1005,6 +1121,15 @@ func (x *Command) GetSetWebhook() *SetWebhook {
 	return nil
 }
 
+func (x *Command) GetSetAlerts() *SetAlerts {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetAlerts); ok {
+			return x.SetAlerts
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetClosed() *SetClosed {
 	if x != nil {
 		if x, ok := x.Body.(*Command_SetClosed); ok {
@@ -1131,6 +1256,24 @@ func (x *Command) GetStartRows() *StartRows {
 	return nil
 }
 
+func (x *Command) GetCountStoredUse() *CountStoredUse {
+	if x != nil {
+		if x, ok := x.Body.(*Command_CountStoredUse); ok {
+			return x.CountStoredUse
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetBudget() *SetBudget {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetBudget); ok {
+			return x.SetBudget
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAddApplicationUser() *AddApplicationUser {
 	if x != nil {
 		if x, ok := x.Body.(*Command_AddApplicationUser); ok {
@@ -1162,6 +1305,15 @@ func (x *Command) GetImportUser() *ImportUser {
 	if x != nil {
 		if x, ok := x.Body.(*Command_ImportUser); ok {
 			return x.ImportUser
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemove() *Remove {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Remove); ok {
+			return x.Remove
 		}
 	}
 	return nil
@@ -1287,6 +1439,30 @@ type Command_RevokeSite struct {
 	RevokeSite *RevokeSite `protobuf:"bytes,52,opt,name=revoke_site,json=revokeSite,proto3,oneof"`
 }
 
+type Command_PlanDowntime struct {
+	PlanDowntime *PlanDowntime `protobuf:"bytes,280,opt,name=plan_downtime,json=planDowntime,proto3,oneof"` // these from level 9
+}
+
+type Command_CancelDowntime struct {
+	CancelDowntime *CancelDowntime `protobuf:"bytes,281,opt,name=cancel_downtime,json=cancelDowntime,proto3,oneof"`
+}
+
+type Command_Announce struct {
+	Announce *Announcement `protobuf:"bytes,282,opt,name=announce,proto3,oneof"`
+}
+
+type Command_StartTests struct {
+	StartTests *StartTests `protobuf:"bytes,283,opt,name=start_tests,json=startTests,proto3,oneof"`
+}
+
+type Command_EndTests struct {
+	EndTests *EndTests `protobuf:"bytes,284,opt,name=end_tests,json=endTests,proto3,oneof"`
+}
+
+type Command_RequestTests struct {
+	RequestTests *RequestTests `protobuf:"bytes,285,opt,name=request_tests,json=requestTests,proto3,oneof"`
+}
+
 type Command_ForgetContent struct {
 	ForgetContent *ForgetContent `protobuf:"bytes,60,opt,name=forget_content,json=forgetContent,proto3,oneof"`
 }
@@ -1379,6 +1555,10 @@ type Command_SetWebhook struct {
 	SetWebhook *SetWebhook `protobuf:"bytes,126,opt,name=set_webhook,json=setWebhook,proto3,oneof"`
 }
 
+type Command_SetAlerts struct {
+	SetAlerts *SetAlerts `protobuf:"bytes,260,opt,name=set_alerts,json=setAlerts,proto3,oneof"`
+}
+
 type Command_SetClosed struct {
 	SetClosed *SetClosed `protobuf:"bytes,130,opt,name=set_closed,json=setClosed,proto3,oneof"`
 }
@@ -1435,6 +1615,14 @@ type Command_StartRows struct {
 	StartRows *StartRows `protobuf:"bytes,175,opt,name=start_rows,json=startRows,proto3,oneof"`
 }
 
+type Command_CountStoredUse struct {
+	CountStoredUse *CountStoredUse `protobuf:"bytes,240,opt,name=count_stored_use,json=countStoredUse,proto3,oneof"` // these from level 9
+}
+
+type Command_SetBudget struct {
+	SetBudget *SetBudget `protobuf:"bytes,241,opt,name=set_budget,json=setBudget,proto3,oneof"`
+}
+
 type Command_AddApplicationUser struct {
 	AddApplicationUser *AddApplicationUser `protobuf:"bytes,200,opt,name=add_application_user,json=addApplicationUser,proto3,oneof"` // from level 7
 }
@@ -1449,6 +1637,10 @@ type Command_StageImport struct {
 
 type Command_ImportUser struct {
 	ImportUser *ImportUser `protobuf:"bytes,212,opt,name=import_user,json=importUser,proto3,oneof"`
+}
+
+type Command_Remove struct {
+	Remove *Remove `protobuf:"bytes,300,opt,name=remove,proto3,oneof"` // from level 9
 }
 
 func (*Command_LeaderStarted) isCommand_Body() {}
@@ -1509,6 +1701,18 @@ func (*Command_EnrolSite) isCommand_Body() {}
 
 func (*Command_RevokeSite) isCommand_Body() {}
 
+func (*Command_PlanDowntime) isCommand_Body() {}
+
+func (*Command_CancelDowntime) isCommand_Body() {}
+
+func (*Command_Announce) isCommand_Body() {}
+
+func (*Command_StartTests) isCommand_Body() {}
+
+func (*Command_EndTests) isCommand_Body() {}
+
+func (*Command_RequestTests) isCommand_Body() {}
+
 func (*Command_ForgetContent) isCommand_Body() {}
 
 func (*Command_ExpireRequests) isCommand_Body() {}
@@ -1555,6 +1759,8 @@ func (*Command_MarkNotified) isCommand_Body() {}
 
 func (*Command_SetWebhook) isCommand_Body() {}
 
+func (*Command_SetAlerts) isCommand_Body() {}
+
 func (*Command_SetClosed) isCommand_Body() {}
 
 func (*Command_PutFirst) isCommand_Body() {}
@@ -1583,6 +1789,10 @@ func (*Command_ResetRows) isCommand_Body() {}
 
 func (*Command_StartRows) isCommand_Body() {}
 
+func (*Command_CountStoredUse) isCommand_Body() {}
+
+func (*Command_SetBudget) isCommand_Body() {}
+
 func (*Command_AddApplicationUser) isCommand_Body() {}
 
 func (*Command_ImportJobs) isCommand_Body() {}
@@ -1590,6 +1800,8 @@ func (*Command_ImportJobs) isCommand_Body() {}
 func (*Command_StageImport) isCommand_Body() {}
 
 func (*Command_ImportUser) isCommand_Body() {}
+
+func (*Command_Remove) isCommand_Body() {}
 
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
@@ -2180,9 +2392,11 @@ func (*MarkState) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{9}
 }
 
-// RecordBackup writes into the audit log that the principal gets a backup.
+// RecordBackup writes into the audit log that the principal gets a backup, or stores that one is complete.
 type RecordBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	CompletedUs   int64                  `protobuf:"varint,300,opt,name=completed_us,json=completedUs,proto3" json:"completed_us,omitempty"`    // the time of the state in a backup that is complete; from level 9
+	MissingFiles  int64                  `protobuf:"varint,301,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // of that backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2217,6 +2431,74 @@ func (*RecordBackup) Descriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{10}
 }
 
+func (x *RecordBackup) GetCompletedUs() int64 {
+	if x != nil {
+		return x.CompletedUs
+	}
+	return 0
+}
+
+func (x *RecordBackup) GetMissingFiles() int64 {
+	if x != nil {
+		return x.MissingFiles
+	}
+	return 0
+}
+
+// Remove ends a user, a site or a definition for ever. Its record stays, so its jobs stay explained, and its name is
+// never free again.
+type Remove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          Remove_Kind            `protobuf:"varint,1,opt,name=kind,proto3,enum=consort.command.v1.Remove_Kind" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remove) Reset() {
+	*x = Remove{}
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remove) ProtoMessage() {}
+
+func (x *Remove) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remove.ProtoReflect.Descriptor instead.
+func (*Remove) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Remove) GetKind() Remove_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Remove_UNKNOWN
+}
+
+func (x *Remove) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // Comparison is the result of comparing these hashes. As a command, it replaces the result before.
 type Comparison struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2229,7 +2511,7 @@ type Comparison struct {
 
 func (x *Comparison) Reset() {
 	*x = Comparison{}
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2523,7 @@ func (x *Comparison) String() string {
 func (*Comparison) ProtoMessage() {}
 
 func (x *Comparison) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[11]
+	mi := &file_coordinator_command_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2536,7 @@ func (x *Comparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Comparison.ProtoReflect.Descriptor instead.
 func (*Comparison) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{11}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Comparison) GetIndex() uint64 {
@@ -2290,7 +2572,7 @@ type BundleFile struct {
 
 func (x *BundleFile) Reset() {
 	*x = BundleFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2584,7 @@ func (x *BundleFile) String() string {
 func (*BundleFile) ProtoMessage() {}
 
 func (x *BundleFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[12]
+	mi := &file_coordinator_command_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2597,7 @@ func (x *BundleFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleFile.ProtoReflect.Descriptor instead.
 func (*BundleFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{12}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BundleFile) GetPath() string {
@@ -2364,7 +2646,7 @@ type PublishDefinition struct {
 
 func (x *PublishDefinition) Reset() {
 	*x = PublishDefinition{}
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2658,7 @@ func (x *PublishDefinition) String() string {
 func (*PublishDefinition) ProtoMessage() {}
 
 func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[13]
+	mi := &file_coordinator_command_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2671,7 @@ func (x *PublishDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishDefinition.ProtoReflect.Descriptor instead.
 func (*PublishDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{13}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PublishDefinition) GetName() string {
@@ -2497,7 +2779,7 @@ type SetDefinitionStatus struct {
 
 func (x *SetDefinitionStatus) Reset() {
 	*x = SetDefinitionStatus{}
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2791,7 @@ func (x *SetDefinitionStatus) String() string {
 func (*SetDefinitionStatus) ProtoMessage() {}
 
 func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[14]
+	mi := &file_coordinator_command_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2804,7 @@ func (x *SetDefinitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDefinitionStatus.ProtoReflect.Descriptor instead.
 func (*SetDefinitionStatus) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetDefinitionStatus) GetName() string {
@@ -2573,7 +2855,7 @@ type DeleteDraft struct {
 
 func (x *DeleteDraft) Reset() {
 	*x = DeleteDraft{}
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2867,7 @@ func (x *DeleteDraft) String() string {
 func (*DeleteDraft) ProtoMessage() {}
 
 func (x *DeleteDraft) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[15]
+	mi := &file_coordinator_command_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2880,7 @@ func (x *DeleteDraft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDraft.ProtoReflect.Descriptor instead.
 func (*DeleteDraft) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteDraft) GetName() string {
@@ -2639,7 +2921,7 @@ type FreeAlias struct {
 
 func (x *FreeAlias) Reset() {
 	*x = FreeAlias{}
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2933,7 @@ func (x *FreeAlias) String() string {
 func (*FreeAlias) ProtoMessage() {}
 
 func (x *FreeAlias) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[16]
+	mi := &file_coordinator_command_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2946,7 @@ func (x *FreeAlias) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeAlias.ProtoReflect.Descriptor instead.
 func (*FreeAlias) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FreeAlias) GetAlias() string {
@@ -2686,7 +2968,7 @@ type GrantSites struct {
 
 func (x *GrantSites) Reset() {
 	*x = GrantSites{}
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2980,7 @@ func (x *GrantSites) String() string {
 func (*GrantSites) ProtoMessage() {}
 
 func (x *GrantSites) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[17]
+	mi := &file_coordinator_command_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2993,7 @@ func (x *GrantSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantSites.ProtoReflect.Descriptor instead.
 func (*GrantSites) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GrantSites) GetName() string {
@@ -2746,7 +3028,7 @@ type Migrate struct {
 
 func (x *Migrate) Reset() {
 	*x = Migrate{}
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2758,7 +3040,7 @@ func (x *Migrate) String() string {
 func (*Migrate) ProtoMessage() {}
 
 func (x *Migrate) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[18]
+	mi := &file_coordinator_command_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2771,7 +3053,7 @@ func (x *Migrate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migrate.ProtoReflect.Descriptor instead.
 func (*Migrate) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Migrate) GetFinish() bool {
@@ -2802,7 +3084,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +3096,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[19]
+	mi := &file_coordinator_command_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +3109,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Parameter) GetName() string {
@@ -2891,7 +3173,7 @@ type Input struct {
 
 func (x *Input) Reset() {
 	*x = Input{}
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3185,7 @@ func (x *Input) String() string {
 func (*Input) ProtoMessage() {}
 
 func (x *Input) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[20]
+	mi := &file_coordinator_command_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3198,7 @@ func (x *Input) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Input.ProtoReflect.Descriptor instead.
 func (*Input) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Input) GetName() string {
@@ -3052,7 +3334,7 @@ type Gathering struct {
 
 func (x *Gathering) Reset() {
 	*x = Gathering{}
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3346,7 @@ func (x *Gathering) String() string {
 func (*Gathering) ProtoMessage() {}
 
 func (x *Gathering) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[21]
+	mi := &file_coordinator_command_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3359,7 @@ func (x *Gathering) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gathering.ProtoReflect.Descriptor instead.
 func (*Gathering) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Gathering) GetSweep() string {
@@ -3133,7 +3415,7 @@ type ResolveJob struct {
 
 func (x *ResolveJob) Reset() {
 	*x = ResolveJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3427,7 @@ func (x *ResolveJob) String() string {
 func (*ResolveJob) ProtoMessage() {}
 
 func (x *ResolveJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[22]
+	mi := &file_coordinator_command_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3440,7 @@ func (x *ResolveJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveJob.ProtoReflect.Descriptor instead.
 func (*ResolveJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResolveJob) GetId() string {
@@ -3230,7 +3512,7 @@ type GatherRows struct {
 
 func (x *GatherRows) Reset() {
 	*x = GatherRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3524,7 @@ func (x *GatherRows) String() string {
 func (*GatherRows) ProtoMessage() {}
 
 func (x *GatherRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[23]
+	mi := &file_coordinator_command_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3537,7 @@ func (x *GatherRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatherRows.ProtoReflect.Descriptor instead.
 func (*GatherRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GatherRows) GetId() string {
@@ -3299,7 +3581,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3311,7 +3593,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[24]
+	mi := &file_coordinator_command_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3324,7 +3606,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Folder) GetListSize() int64 {
@@ -3369,7 +3651,7 @@ type HoldFolder struct {
 
 func (x *HoldFolder) Reset() {
 	*x = HoldFolder{}
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3663,7 @@ func (x *HoldFolder) String() string {
 func (*HoldFolder) ProtoMessage() {}
 
 func (x *HoldFolder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[25]
+	mi := &file_coordinator_command_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3676,7 @@ func (x *HoldFolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldFolder.ProtoReflect.Descriptor instead.
 func (*HoldFolder) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HoldFolder) GetSha256() string {
@@ -3449,7 +3731,7 @@ type Resources struct {
 
 func (x *Resources) Reset() {
 	*x = Resources{}
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3743,7 @@ func (x *Resources) String() string {
 func (*Resources) ProtoMessage() {}
 
 func (x *Resources) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[26]
+	mi := &file_coordinator_command_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3756,7 @@ func (x *Resources) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resources.ProtoReflect.Descriptor instead.
 func (*Resources) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Resources) GetNodes() int32 {
@@ -3545,7 +3827,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3557,7 +3839,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[27]
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3570,7 +3852,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -3605,7 +3887,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3617,7 +3899,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3630,7 +3912,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -3687,7 +3969,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3981,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3994,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CreateJob) GetId() string {
@@ -3933,7 +4215,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4227,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4240,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -4056,7 +4338,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4068,7 +4350,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4081,7 +4363,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RunJob) GetId() string {
@@ -4104,7 +4386,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4116,7 +4398,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4129,7 +4411,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AbortJob) GetId() string {
@@ -4163,7 +4445,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4457,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4470,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -4210,7 +4492,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4504,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4517,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -4264,7 +4546,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4276,7 +4558,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4289,7 +4571,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Purge) GetIds() []string {
@@ -4314,14 +4596,15 @@ type GrantLeases struct {
 	Leases       []*Lease               `protobuf:"bytes,3,rep,name=leases,proto3" json:"leases,omitempty"`                                   // at most 200
 	// The site has these attempts already: they began after the backup from which the state was restored. So they continue
 	// also if the site gets no new jobs.
-	Resume        bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	Resume        bool    `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"` // of the site's policy; from level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4333,7 +4616,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4346,7 +4629,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -4377,6 +4660,204 @@ func (x *GrantLeases) GetResume() bool {
 	return false
 }
 
+func (x *GrantLeases) GetEnergy() *Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
+// Energy has the factors from which the energy of a site's jobs is estimated; see siteapi.Energy.
+type Energy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	WattsPerCore  float64                `protobuf:"fixed64,1,opt,name=watts_per_core,json=wattsPerCore,proto3" json:"watts_per_core,omitempty"`
+	WattsPerGpu   float64                `protobuf:"fixed64,2,opt,name=watts_per_gpu,json=wattsPerGpu,proto3" json:"watts_per_gpu,omitempty"`
+	Pue           float64                `protobuf:"fixed64,3,opt,name=pue,proto3" json:"pue,omitempty"`
+	GramsPerKwh   float64                `protobuf:"fixed64,4,opt,name=grams_per_kwh,json=gramsPerKwh,proto3" json:"grams_per_kwh,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Energy) Reset() {
+	*x = Energy{}
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Energy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Energy) ProtoMessage() {}
+
+func (x *Energy) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Energy.ProtoReflect.Descriptor instead.
+func (*Energy) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Energy) GetWattsPerCore() float64 {
+	if x != nil {
+		return x.WattsPerCore
+	}
+	return 0
+}
+
+func (x *Energy) GetWattsPerGpu() float64 {
+	if x != nil {
+		return x.WattsPerGpu
+	}
+	return 0
+}
+
+func (x *Energy) GetPue() float64 {
+	if x != nil {
+		return x.Pue
+	}
+	return 0
+}
+
+func (x *Energy) GetGramsPerKwh() float64 {
+	if x != nil {
+		return x.GramsPerKwh
+	}
+	return 0
+}
+
+// CountStoredUse adds some attempts from before level 9 to the sums of use. The result is done when all are counted.
+type CountStoredUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountStoredUse) Reset() {
+	*x = CountStoredUse{}
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountStoredUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountStoredUse) ProtoMessage() {}
+
+func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
+func (*CountStoredUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+}
+
+// SetBudget gives a group a budget. It replaces a budget with the same site and period.
+type SetBudget struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Site          string                 `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`      // empty: all sites together
+	After         int32                  `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`   // the first month, counted from January of the year 0
+	Before        int32                  `protobuf:"varint,4,opt,name=before,proto3" json:"before,omitempty"` // the month after the last one
+	CoreMs        int64                  `protobuf:"varint,5,opt,name=core_ms,json=coreMs,proto3" json:"core_ms,omitempty"`
+	Remove        bool                   `protobuf:"varint,6,opt,name=remove,proto3" json:"remove,omitempty"` // remove the budget instead
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetBudget) Reset() {
+	*x = SetBudget{}
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetBudget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetBudget) ProtoMessage() {}
+
+func (x *SetBudget) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
+func (*SetBudget) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *SetBudget) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *SetBudget) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SetBudget) GetAfter() int32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *SetBudget) GetBefore() int32 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *SetBudget) GetCoreMs() int64 {
+	if x != nil {
+		return x.CoreMs
+	}
+	return 0
+}
+
+func (x *SetBudget) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
 // Lease names an attempt. The epoch is that of the job + 1, or more after a restore from a backup.
 type Lease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4388,7 +4869,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4881,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4894,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Lease) GetJob() string {
@@ -4445,7 +4926,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4938,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4951,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -4520,7 +5001,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4532,7 +5013,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4545,7 +5026,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -4582,7 +5063,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +5075,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +5088,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LogFile) GetName() string {
@@ -4655,7 +5136,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +5148,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +5161,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -4751,7 +5232,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4763,7 +5244,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4776,7 +5257,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -4811,7 +5292,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +5304,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +5317,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Software) GetName() string {
@@ -4865,7 +5346,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4877,7 +5358,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4890,7 +5371,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Config) GetName() string {
@@ -4942,7 +5423,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5435,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5448,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5117,7 +5598,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5129,7 +5610,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5142,7 +5623,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -5196,7 +5677,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5208,7 +5689,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5221,7 +5702,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *File) GetOutput() string {
@@ -5287,7 +5768,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5299,7 +5780,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5312,7 +5793,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -5369,7 +5850,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5381,7 +5862,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5394,7 +5875,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Output) GetId() string {
@@ -5483,7 +5964,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5976,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5989,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Commit) GetJob() string {
@@ -5575,7 +6056,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5587,7 +6068,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5600,7 +6081,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -5687,7 +6168,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +6180,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +6193,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -5765,7 +6246,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5777,7 +6258,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5790,7 +6271,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -5849,7 +6330,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5861,7 +6342,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5874,7 +6355,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddSite) GetName() string {
@@ -5917,7 +6398,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5929,7 +6410,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5942,7 +6423,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -5976,7 +6457,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5988,7 +6469,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6001,12 +6482,431 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeSite) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+// Downtime is a time in which a site runs no jobs.
+type Downtime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartUs       int64                  `protobuf:"varint,1,opt,name=start_us,json=startUs,proto3" json:"start_us,omitempty"`
+	EndUs         int64                  `protobuf:"varint,2,opt,name=end_us,json=endUs,proto3" json:"end_us,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"` // for users; at most 500 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Downtime) Reset() {
+	*x = Downtime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Downtime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Downtime) ProtoMessage() {}
+
+func (x *Downtime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
+func (*Downtime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *Downtime) GetStartUs() int64 {
+	if x != nil {
+		return x.StartUs
+	}
+	return 0
+}
+
+func (x *Downtime) GetEndUs() int64 {
+	if x != nil {
+		return x.EndUs
+	}
+	return 0
+}
+
+func (x *Downtime) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// PlanDowntime adds a downtime to a site. It replaces one with the same start, and must not overlap another one.
+type PlanDowntime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Downtime      *Downtime              `protobuf:"bytes,2,opt,name=downtime,proto3" json:"downtime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanDowntime) Reset() {
+	*x = PlanDowntime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanDowntime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanDowntime) ProtoMessage() {}
+
+func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
+func (*PlanDowntime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *PlanDowntime) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *PlanDowntime) GetDowntime() *Downtime {
+	if x != nil {
+		return x.Downtime
+	}
+	return nil
+}
+
+// CancelDowntime removes a downtime of a site, also one that has begun.
+type CancelDowntime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	StartUs       int64                  `protobuf:"varint,2,opt,name=start_us,json=startUs,proto3" json:"start_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelDowntime) Reset() {
+	*x = CancelDowntime{}
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelDowntime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelDowntime) ProtoMessage() {}
+
+func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
+func (*CancelDowntime) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *CancelDowntime) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *CancelDowntime) GetStartUs() int64 {
+	if x != nil {
+		return x.StartUs
+	}
+	return 0
+}
+
+// Announcement is a text for all users. As a command, it replaces the earlier text; an empty text removes that.
+type Announcement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`                       // at most 500 bytes
+	UntilUs       int64                  `protobuf:"varint,2,opt,name=until_us,json=untilUs,proto3" json:"until_us,omitempty"` // 0: until it is removed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Announcement) Reset() {
+	*x = Announcement{}
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Announcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Announcement) ProtoMessage() {}
+
+func (x *Announcement) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
+func (*Announcement) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *Announcement) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Announcement) GetUntilUs() int64 {
+	if x != nil {
+		return x.UntilUs
+	}
+	return 0
+}
+
+// StartTests creates the test jobs of a version of a definition for a site. Jobs of an earlier run are aborted.
+type StartTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Policy        string                 `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"` // see siteapi.PollRequest.Tests
+	Jobs          []*CreateJob           `protobuf:"bytes,3,rep,name=jobs,proto3" json:"jobs,omitempty"`     // each has the name of its test as label
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartTests) Reset() {
+	*x = StartTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartTests) ProtoMessage() {}
+
+func (x *StartTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
+func (*StartTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *StartTests) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *StartTests) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *StartTests) GetJobs() []*CreateJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// EndTests stores the outcome of the test jobs of a definition at a site, and aborts those that have not ended.
+type EndTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	FirstJob      string                 `protobuf:"bytes,3,opt,name=first_job,json=firstJob,proto3" json:"first_job,omitempty"` // of the run; if another run has begun, nothing changes
+	Outcome       string                 `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"`                   // passed, failed, differs; empty: the run shows nothing, and the outcome before it stays
+	Message       string                 `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`                   // why it has not passed
+	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`                           // that shows the outcome
+	Forget        bool                   `protobuf:"varint,7,opt,name=forget,proto3" json:"forget,omitempty"`                    // the site does not test the definition any more: remove its record, whatever run it has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndTests) Reset() {
+	*x = EndTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndTests) ProtoMessage() {}
+
+func (x *EndTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
+func (*EndTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *EndTests) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *EndTests) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *EndTests) GetFirstJob() string {
+	if x != nil {
+		return x.FirstJob
+	}
+	return ""
+}
+
+func (x *EndTests) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *EndTests) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *EndTests) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *EndTests) GetForget() bool {
+	if x != nil {
+		return x.Forget
+	}
+	return false
+}
+
+// RequestTests makes a site run all its tests again.
+type RequestTests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RequestTests) Reset() {
+	*x = RequestTests{}
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RequestTests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RequestTests) ProtoMessage() {}
+
+func (x *RequestTests) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
+func (*RequestTests) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *RequestTests) GetSite() string {
+	if x != nil {
+		return x.Site
 	}
 	return ""
 }
@@ -6022,7 +6922,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6034,7 +6934,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6047,7 +6947,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6075,7 +6975,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6987,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +7000,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -6133,7 +7033,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6145,7 +7045,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6158,7 +7058,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Retract) GetEntity() string {
@@ -6199,7 +7099,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6211,7 +7111,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6224,7 +7124,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -6244,7 +7144,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +7156,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +7169,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Names) GetNames() []string {
@@ -6298,7 +7198,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +7210,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +7223,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SaveUser) GetName() string {
@@ -6408,7 +7308,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +7320,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +7333,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -6507,7 +7407,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +7419,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +7432,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -6585,7 +7485,7 @@ type AddToken struct {
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // what it is for
 	Sha256        []byte                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`                                // all, jobs, read
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`                                // all, jobs, read; from level 9: backup
 	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`      // 0: never
 	Configured    bool                   `protobuf:"varint,7,opt,name=configured,proto3" json:"configured,omitempty"`                     // from the configuration: a missing user is created
 	Operator      bool                   `protobuf:"varint,8,opt,name=operator,proto3" json:"operator,omitempty"`                         // configured: the user gets the role operator
@@ -6598,7 +7498,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6610,7 +7510,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6623,7 +7523,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AddToken) GetId() string {
@@ -6715,7 +7615,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6727,7 +7627,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6740,7 +7640,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -6768,7 +7668,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6780,7 +7680,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6793,7 +7693,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -6823,7 +7723,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6835,7 +7735,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6848,7 +7748,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -6892,7 +7792,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7804,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7817,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -6959,7 +7859,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6971,7 +7871,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6984,7 +7884,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7013,7 +7913,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7025,7 +7925,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7038,7 +7938,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7075,7 +7975,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7087,7 +7987,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7100,7 +8000,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -7150,7 +8050,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7162,7 +8062,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7175,7 +8075,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *StartSession) GetId() string {
@@ -7252,7 +8152,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +8164,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +8177,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -7305,7 +8205,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7317,7 +8217,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7330,7 +8230,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -7352,7 +8252,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7364,7 +8264,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7377,7 +8277,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -7412,7 +8312,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7424,7 +8324,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7437,7 +8337,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Notice) GetJob() string {
@@ -7467,7 +8367,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7479,7 +8379,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7492,7 +8392,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -7516,6 +8416,59 @@ func (x *SetWebhook) GetSalt() []byte {
 	return nil
 }
 
+// SetAlerts sets how a user hears of what needs attention. From level 9.
+type SetAlerts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Alerts        string                 `protobuf:"bytes,2,opt,name=alerts,proto3" json:"alerts,omitempty"` // mail, webhook; empty: not at all
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetAlerts) Reset() {
+	*x = SetAlerts{}
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetAlerts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetAlerts) ProtoMessage() {}
+
+func (x *SetAlerts) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
+func (*SetAlerts) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *SetAlerts) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SetAlerts) GetAlerts() string {
+	if x != nil {
+		return x.Alerts
+	}
+	return ""
+}
+
 // ShareJob changes who can read a job besides its owner. Names that are already there, or already gone, change nothing.
 type ShareJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7530,7 +8483,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7542,7 +8495,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7555,7 +8508,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ShareJob) GetId() string {
@@ -7606,7 +8559,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7618,7 +8571,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7631,7 +8584,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AddLink) GetJob() string {
@@ -7673,7 +8626,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7685,7 +8638,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7698,7 +8651,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -7730,7 +8683,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7742,7 +8695,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7755,7 +8708,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -7804,7 +8757,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +8769,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +8782,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PutFirst) GetId() string {
@@ -7859,7 +8812,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +8824,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +8837,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Value) GetName() string {
@@ -7929,7 +8882,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7941,7 +8894,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7954,7 +8907,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8010,7 +8963,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8022,7 +8975,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8035,7 +8988,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -8159,7 +9112,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8171,7 +9124,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8184,7 +9137,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -8246,7 +9199,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8258,7 +9211,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8271,7 +9224,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PassSweep) GetId() string {
@@ -8295,7 +9248,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8307,7 +9260,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8320,7 +9273,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ResetRows) GetId() string {
@@ -8363,7 +9316,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8375,7 +9328,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8388,7 +9341,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *StartRows) GetId() string {
@@ -8424,7 +9377,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8436,7 +9389,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8449,7 +9402,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -8484,7 +9437,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8496,7 +9449,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8509,7 +9462,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -8553,7 +9506,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8565,7 +9518,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8578,7 +9531,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -8697,7 +9650,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8709,7 +9662,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8722,7 +9675,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -8751,7 +9704,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8763,7 +9716,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8776,7 +9729,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StageImport) GetJob() string {
@@ -8812,7 +9765,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +9777,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +9790,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -8875,7 +9828,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8887,7 +9840,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8900,7 +9853,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ImportUser) GetName() string {
@@ -8944,7 +9897,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8956,7 +9909,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8969,7 +9922,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9011,7 +9964,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9023,7 +9976,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9036,7 +9989,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -9071,7 +10024,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9083,7 +10036,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9096,7 +10049,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -9124,7 +10077,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xd9&\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a,\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -9171,7 +10124,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"enrol_site\x183 \x01(\v2\x1d.consort.command.v1.EnrolSiteH\x00R\tenrolSite\x12A\n" +
 	"\vrevoke_site\x184 \x01(\v2\x1e.consort.command.v1.RevokeSiteH\x00R\n" +
-	"revokeSite\x12J\n" +
+	"revokeSite\x12H\n" +
+	"\rplan_downtime\x18\x98\x02 \x01(\v2 .consort.command.v1.PlanDowntimeH\x00R\fplanDowntime\x12N\n" +
+	"\x0fcancel_downtime\x18\x99\x02 \x01(\v2\".consort.command.v1.CancelDowntimeH\x00R\x0ecancelDowntime\x12?\n" +
+	"\bannounce\x18\x9a\x02 \x01(\v2 .consort.command.v1.AnnouncementH\x00R\bannounce\x12B\n" +
+	"\vstart_tests\x18\x9b\x02 \x01(\v2\x1e.consort.command.v1.StartTestsH\x00R\n" +
+	"startTests\x12<\n" +
+	"\tend_tests\x18\x9c\x02 \x01(\v2\x1c.consort.command.v1.EndTestsH\x00R\bendTests\x12H\n" +
+	"\rrequest_tests\x18\x9d\x02 \x01(\v2 .consort.command.v1.RequestTestsH\x00R\frequestTests\x12J\n" +
 	"\x0eforget_content\x18< \x01(\v2!.consort.command.v1.ForgetContentH\x00R\rforgetContent\x12M\n" +
 	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x12A\n" +
 	"\vhold_folder\x18> \x01(\v2\x1e.consort.command.v1.HoldFolderH\x00R\n" +
@@ -9202,6 +10162,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vset_webhook\x18~ \x01(\v2\x1e.consort.command.v1.SetWebhookH\x00R\n" +
 	"setWebhook\x12?\n" +
 	"\n" +
+	"set_alerts\x18\x84\x02 \x01(\v2\x1d.consort.command.v1.SetAlertsH\x00R\tsetAlerts\x12?\n" +
+	"\n" +
 	"set_closed\x18\x82\x01 \x01(\v2\x1d.consort.command.v1.SetClosedH\x00R\tsetClosed\x12<\n" +
 	"\tput_first\x18\x83\x01 \x01(\v2\x1c.consort.command.v1.PutFirstH\x00R\bputFirst\x128\n" +
 	"\amigrate\x18\x8c\x01 \x01(\v2\x1b.consort.command.v1.MigrateH\x00R\amigrate\x12E\n" +
@@ -9223,13 +10185,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"reset_rows\x18\xae\x01 \x01(\v2\x1d.consort.command.v1.ResetRowsH\x00R\tresetRows\x12?\n" +
 	"\n" +
-	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12[\n" +
+	"start_rows\x18\xaf\x01 \x01(\v2\x1d.consort.command.v1.StartRowsH\x00R\tstartRows\x12O\n" +
+	"\x10count_stored_use\x18\xf0\x01 \x01(\v2\".consort.command.v1.CountStoredUseH\x00R\x0ecountStoredUse\x12?\n" +
+	"\n" +
+	"set_budget\x18\xf1\x01 \x01(\v2\x1d.consort.command.v1.SetBudgetH\x00R\tsetBudget\x12[\n" +
 	"\x14add_application_user\x18\xc8\x01 \x01(\v2&.consort.command.v1.AddApplicationUserH\x00R\x12addApplicationUser\x12B\n" +
 	"\vimport_jobs\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.ImportJobsH\x00R\n" +
 	"importJobs\x12E\n" +
 	"\fstage_import\x18\xd3\x01 \x01(\v2\x1f.consort.command.v1.StageImportH\x00R\vstageImport\x12B\n" +
 	"\vimport_user\x18\xd4\x01 \x01(\v2\x1e.consort.command.v1.ImportUserH\x00R\n" +
-	"importUserB\x06\n" +
+	"importUser\x125\n" +
+	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06removeB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -9297,8 +10263,19 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\v\n" +
-	"\tMarkState\"\x0e\n" +
-	"\fRecordBackup\"Y\n" +
+	"\tMarkState\"X\n" +
+	"\fRecordBackup\x12\"\n" +
+	"\fcompleted_us\x18\xac\x02 \x01(\x03R\vcompletedUs\x12$\n" +
+	"\rmissing_files\x18\xad\x02 \x01(\x03R\fmissingFiles\"\x8a\x01\n" +
+	"\x06Remove\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Remove.KindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"7\n" +
+	"\x04Kind\x12\v\n" +
+	"\aUNKNOWN\x10\x00\x12\b\n" +
+	"\x04USER\x10\x01\x12\b\n" +
+	"\x04SITE\x10\x02\x12\x0e\n" +
+	"\n" +
+	"DEFINITION\x10\x03\"Y\n" +
 	"\n" +
 	"Comparison\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1c\n" +
@@ -9513,12 +10490,26 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
 	"\x05Purge\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\x92\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xc7\x01\n" +
 	"\vGrantLeases\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12$\n" +
 	"\x0ework_folder_id\x18\x02 \x01(\tR\fworkFolderId\x121\n" +
 	"\x06leases\x18\x03 \x03(\v2\x19.consort.command.v1.LeaseR\x06leases\x12\x16\n" +
-	"\x06resume\x18\x04 \x01(\bR\x06resume\"/\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\x123\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\"\x88\x01\n" +
+	"\x06Energy\x12$\n" +
+	"\x0ewatts_per_core\x18\x01 \x01(\x01R\fwattsPerCore\x12\"\n" +
+	"\rwatts_per_gpu\x18\x02 \x01(\x01R\vwattsPerGpu\x12\x10\n" +
+	"\x03pue\x18\x03 \x01(\x01R\x03pue\x12\"\n" +
+	"\rgrams_per_kwh\x18\x04 \x01(\x01R\vgramsPerKwh\"\x10\n" +
+	"\x0eCountStoredUse\"\x94\x01\n" +
+	"\tSetBudget\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x05R\x05after\x12\x16\n" +
+	"\x06before\x18\x04 \x01(\x05R\x06before\x12\x17\n" +
+	"\acore_ms\x18\x05 \x01(\x03R\x06coreMs\x12\x16\n" +
+	"\x06remove\x18\x06 \x01(\bR\x06remove\"/\n" +
 	"\x05Lease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"u\n" +
@@ -9668,7 +10659,37 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\" \n" +
 	"\n" +
 	"RevokeSite\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"D\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"T\n" +
+	"\bDowntime\x12\x19\n" +
+	"\bstart_us\x18\x01 \x01(\x03R\astartUs\x12\x15\n" +
+	"\x06end_us\x18\x02 \x01(\x03R\x05endUs\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\\\n" +
+	"\fPlanDowntime\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x128\n" +
+	"\bdowntime\x18\x02 \x01(\v2\x1c.consort.command.v1.DowntimeR\bdowntime\"?\n" +
+	"\x0eCancelDowntime\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x19\n" +
+	"\bstart_us\x18\x02 \x01(\x03R\astartUs\"=\n" +
+	"\fAnnouncement\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\x12\x19\n" +
+	"\buntil_us\x18\x02 \x01(\x03R\auntilUs\"k\n" +
+	"\n" +
+	"StartTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x121\n" +
+	"\x04jobs\x18\x03 \x03(\v2\x1d.consort.command.v1.CreateJobR\x04jobs\"\xb9\x01\n" +
+	"\bEndTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12\x1b\n" +
+	"\tfirst_job\x18\x03 \x01(\tR\bfirstJob\x12\x18\n" +
+	"\aoutcome\x18\x04 \x01(\tR\aoutcome\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12\x10\n" +
+	"\x03job\x18\x06 \x01(\tR\x03job\x12\x16\n" +
+	"\x06forget\x18\a \x01(\bR\x06forget\"\"\n" +
+	"\fRequestTests\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\"D\n" +
 	"\rForgetContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x03(\tR\x06sha256\x12\x1b\n" +
 	"\tbefore_us\x18\x02 \x01(\x03R\bbeforeUs\"C\n" +
@@ -9800,7 +10821,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"SetWebhook\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
-	"\x04salt\x18\x03 \x01(\fR\x04salt\"\x9e\x01\n" +
+	"\x04salt\x18\x03 \x01(\fR\x04salt\"7\n" +
+	"\tSetAlerts\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x16\n" +
+	"\x06alerts\x18\x02 \x01(\tR\x06alerts\"\x9e\x01\n" +
 	"\bShareJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1b\n" +
 	"\tadd_users\x18\x02 \x03(\tR\baddUsers\x12\x1d\n" +
@@ -9967,257 +10991,284 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
-	(SetDefinitionStatus_Status)(0), // 1: consort.command.v1.SetDefinitionStatus.Status
-	(Input_Source)(0),               // 2: consort.command.v1.Input.Source
-	(SetAccess_Kind)(0),             // 3: consort.command.v1.SetAccess.Kind
-	(Value_Type)(0),                 // 4: consort.command.v1.Value.Type
-	(ImportOutcome_Kind)(0),         // 5: consort.command.v1.ImportOutcome.Kind
-	(*Command)(nil),                 // 6: consort.command.v1.Command
-	(*Result)(nil),                  // 7: consort.command.v1.Result
-	(*LeaderStarted)(nil),           // 8: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),           // 9: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),            // 10: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),              // 11: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),               // 12: consort.command.v1.AdmitNode
-	(*Node)(nil),                    // 13: consort.command.v1.Node
-	(*RemoveNode)(nil),              // 14: consort.command.v1.RemoveNode
-	(*MarkState)(nil),               // 15: consort.command.v1.MarkState
-	(*RecordBackup)(nil),            // 16: consort.command.v1.RecordBackup
-	(*Comparison)(nil),              // 17: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 18: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 19: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 20: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),             // 21: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),               // 22: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),              // 23: consort.command.v1.GrantSites
-	(*Migrate)(nil),                 // 24: consort.command.v1.Migrate
-	(*Parameter)(nil),               // 25: consort.command.v1.Parameter
-	(*Input)(nil),                   // 26: consort.command.v1.Input
-	(*Gathering)(nil),               // 27: consort.command.v1.Gathering
-	(*ResolveJob)(nil),              // 28: consort.command.v1.ResolveJob
-	(*GatherRows)(nil),              // 29: consort.command.v1.GatherRows
-	(*Folder)(nil),                  // 30: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 31: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 32: consort.command.v1.Resources
-	(*Retry)(nil),                   // 33: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 34: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 35: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 36: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 37: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 38: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 39: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 40: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 41: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 42: consort.command.v1.GrantLeases
-	(*Lease)(nil),                   // 43: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 44: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 45: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 46: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 47: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 48: consort.command.v1.Fragment
-	(*Software)(nil),                // 49: consort.command.v1.Software
-	(*Config)(nil),                  // 50: consort.command.v1.Config
-	(*Facts)(nil),                   // 51: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 52: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 53: consort.command.v1.File
-	(*StageManifest)(nil),           // 54: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 55: consort.command.v1.Output
-	(*Commit)(nil),                  // 56: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 57: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 58: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 59: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 60: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 61: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 62: consort.command.v1.RevokeSite
-	(*ForgetContent)(nil),           // 63: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 64: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 65: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 66: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 67: consort.command.v1.Names
-	(*SaveUser)(nil),                // 68: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 69: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 70: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 71: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 72: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 73: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 74: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 75: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 76: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 77: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 78: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 79: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 80: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 81: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 82: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 83: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 84: consort.command.v1.SetWebhook
-	(*ShareJob)(nil),                // 85: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 86: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 87: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 88: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 89: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 90: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 91: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 92: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 93: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 94: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 95: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 96: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 97: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 98: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 99: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 100: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 101: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 102: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 103: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 104: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 105: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 106: consort.command.v1.RowOfSweep.Source
+	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
+	(SetDefinitionStatus_Status)(0), // 2: consort.command.v1.SetDefinitionStatus.Status
+	(Input_Source)(0),               // 3: consort.command.v1.Input.Source
+	(SetAccess_Kind)(0),             // 4: consort.command.v1.SetAccess.Kind
+	(Value_Type)(0),                 // 5: consort.command.v1.Value.Type
+	(ImportOutcome_Kind)(0),         // 6: consort.command.v1.ImportOutcome.Kind
+	(*Command)(nil),                 // 7: consort.command.v1.Command
+	(*Result)(nil),                  // 8: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 9: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 10: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 11: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 12: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 13: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 14: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 15: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 16: consort.command.v1.MarkState
+	(*RecordBackup)(nil),            // 17: consort.command.v1.RecordBackup
+	(*Remove)(nil),                  // 18: consort.command.v1.Remove
+	(*Comparison)(nil),              // 19: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 20: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 21: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 22: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),             // 23: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),               // 24: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),              // 25: consort.command.v1.GrantSites
+	(*Migrate)(nil),                 // 26: consort.command.v1.Migrate
+	(*Parameter)(nil),               // 27: consort.command.v1.Parameter
+	(*Input)(nil),                   // 28: consort.command.v1.Input
+	(*Gathering)(nil),               // 29: consort.command.v1.Gathering
+	(*ResolveJob)(nil),              // 30: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),              // 31: consort.command.v1.GatherRows
+	(*Folder)(nil),                  // 32: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 33: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 34: consort.command.v1.Resources
+	(*Retry)(nil),                   // 35: consort.command.v1.Retry
+	(*SiteChoice)(nil),              // 36: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 37: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 38: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 39: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 40: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 41: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 42: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 43: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 44: consort.command.v1.GrantLeases
+	(*Energy)(nil),                  // 45: consort.command.v1.Energy
+	(*CountStoredUse)(nil),          // 46: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),               // 47: consort.command.v1.SetBudget
+	(*Lease)(nil),                   // 48: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 49: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 50: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 51: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 52: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 53: consort.command.v1.Fragment
+	(*Software)(nil),                // 54: consort.command.v1.Software
+	(*Config)(nil),                  // 55: consort.command.v1.Config
+	(*Facts)(nil),                   // 56: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 57: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 58: consort.command.v1.File
+	(*StageManifest)(nil),           // 59: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 60: consort.command.v1.Output
+	(*Commit)(nil),                  // 61: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 62: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 63: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 64: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 65: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 66: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 67: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                // 68: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 69: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 70: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 71: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 72: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 73: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 74: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 75: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 76: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 77: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 78: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 79: consort.command.v1.Names
+	(*SaveUser)(nil),                // 80: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 81: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 82: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 83: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 84: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 85: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 86: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 87: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 88: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 89: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 90: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 91: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 92: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 93: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 94: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 95: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 96: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 97: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 98: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 99: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 100: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 101: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 102: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 103: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 104: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 105: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 106: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 107: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 108: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 109: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 110: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 111: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 112: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 113: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 114: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 115: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 116: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 117: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 118: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 119: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	8,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	9,   // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	11,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	12,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	13,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	14,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	10,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	15,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	17,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	16,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	19,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	20,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	35,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	36,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	37,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	38,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	39,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	40,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	41,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	42,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	52,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	54,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	56,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	57,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	59,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	44,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	60,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	61,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	62,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	63,  // 29: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	64,  // 30: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	31,  // 31: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	65,  // 32: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	66,  // 33: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	68,  // 34: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	69,  // 35: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	70,  // 36: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	71,  // 37: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	73,  // 38: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	74,  // 39: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	78,  // 40: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	79,  // 41: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	80,  // 42: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	77,  // 43: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	85,  // 44: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	86,  // 45: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	87,  // 46: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	75,  // 47: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	76,  // 48: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	81,  // 49: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	82,  // 50: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	84,  // 51: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	88,  // 52: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	89,  // 53: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	24,  // 54: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	21,  // 55: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	22,  // 56: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	23,  // 57: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	28,  // 58: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	29,  // 59: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	91,  // 60: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	92,  // 61: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	93,  // 62: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	94,  // 63: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	95,  // 64: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	96,  // 65: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	72,  // 66: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	98,  // 67: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	101, // 68: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	103, // 69: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	0,   // 70: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	102, // 71: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	10,  // 72: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	18,  // 73: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	25,  // 74: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	1,   // 75: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	2,   // 76: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	30,  // 77: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	27,  // 78: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	26,  // 79: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	26,  // 80: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	53,  // 81: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	25,  // 82: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	26,  // 83: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	32,  // 84: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	33,  // 85: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	34,  // 86: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	97,  // 87: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	25,  // 88: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	26,  // 89: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	32,  // 90: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	34,  // 91: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	43,  // 92: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	45,  // 93: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	46,  // 94: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	47,  // 95: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	49,  // 96: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	50,  // 97: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	51,  // 98: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 99: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	58,  // 100: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	51,  // 101: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	48,  // 102: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	51,  // 103: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	48,  // 104: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	58,  // 105: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	55,  // 106: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	90,  // 107: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	51,  // 108: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	48,  // 109: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	58,  // 110: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	67,  // 111: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	67,  // 112: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	3,   // 113: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	83,  // 114: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	3,   // 115: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	4,   // 116: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	53,  // 117: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	53,  // 118: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	25,  // 119: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	85,  // 120: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	105, // 121: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	35,  // 122: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	106, // 123: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	99,  // 124: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	35,  // 125: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	46,  // 126: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	55,  // 127: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	100, // 128: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	53,  // 129: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	100, // 130: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	5,   // 131: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	104, // 132: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	71,  // 133: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	10,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	12,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	13,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	14,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	15,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	11,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	16,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	19,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	17,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	21,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	22,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	37,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	38,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	39,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	40,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	41,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	42,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	43,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	44,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	57,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	59,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	61,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	62,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	64,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	49,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	65,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	66,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	67,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	69,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	70,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	71,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	72,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	73,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	74,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	75,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	76,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	33,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	77,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	78,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	80,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	81,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	82,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	83,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	85,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	86,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	90,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	91,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	92,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	89,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	98,  // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	99,  // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	100, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	87,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	88,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	93,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	94,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	96,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	97,  // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	101, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	102, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	26,  // 61: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	23,  // 62: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	24,  // 63: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	25,  // 64: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	30,  // 65: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	31,  // 66: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	104, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	105, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	106, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	107, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	108, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	109, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	46,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	47,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	84,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	111, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	114, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	116, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 79: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	0,   // 80: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	115, // 81: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 82: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 83: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 84: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 85: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 86: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 87: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 88: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 89: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 90: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 91: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	58,  // 92: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 93: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 94: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 95: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 96: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	36,  // 97: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	110, // 98: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 99: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 100: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 101: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 102: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	48,  // 103: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	45,  // 104: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	50,  // 105: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	51,  // 106: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	52,  // 107: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	54,  // 108: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	55,  // 109: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	56,  // 110: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 111: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	63,  // 112: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	56,  // 113: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	53,  // 114: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	56,  // 115: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 116: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 117: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	60,  // 118: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	103, // 119: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	56,  // 120: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	53,  // 121: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	63,  // 122: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	68,  // 123: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	37,  // 124: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	79,  // 125: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	79,  // 126: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 127: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	95,  // 128: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 129: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 130: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	58,  // 131: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	58,  // 132: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 133: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	98,  // 134: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	118, // 135: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	37,  // 136: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	119, // 137: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	112, // 138: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	37,  // 139: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	51,  // 140: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	60,  // 141: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	113, // 142: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	58,  // 143: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	113, // 144: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 145: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	117, // 146: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	83,  // 147: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	148, // [148:148] is the sub-list for method output_type
+	148, // [148:148] is the sub-list for method input_type
+	148, // [148:148] is the sub-list for extension type_name
+	148, // [148:148] is the sub-list for extension extendee
+	0,   // [0:148] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -10255,6 +11306,12 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_AddSite)(nil),
 		(*Command_EnrolSite)(nil),
 		(*Command_RevokeSite)(nil),
+		(*Command_PlanDowntime)(nil),
+		(*Command_CancelDowntime)(nil),
+		(*Command_Announce)(nil),
+		(*Command_StartTests)(nil),
+		(*Command_EndTests)(nil),
+		(*Command_RequestTests)(nil),
 		(*Command_ForgetContent)(nil),
 		(*Command_ExpireRequests)(nil),
 		(*Command_HoldFolder)(nil),
@@ -10278,6 +11335,7 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteGroup)(nil),
 		(*Command_MarkNotified)(nil),
 		(*Command_SetWebhook)(nil),
+		(*Command_SetAlerts)(nil),
 		(*Command_SetClosed)(nil),
 		(*Command_PutFirst)(nil),
 		(*Command_Migrate)(nil),
@@ -10292,24 +11350,27 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_PassSweep)(nil),
 		(*Command_ResetRows)(nil),
 		(*Command_StartRows)(nil),
+		(*Command_CountStoredUse)(nil),
+		(*Command_SetBudget)(nil),
 		(*Command_AddApplicationUser)(nil),
 		(*Command_ImportJobs)(nil),
 		(*Command_StageImport)(nil),
 		(*Command_ImportUser)(nil),
+		(*Command_Remove)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[30].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[45].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[62].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[64].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[86].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[87].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[49].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[73].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[75].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[98].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   101,
+			NumEnums:      7,
+			NumMessages:   113,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"slices"
 
 	"consort/shared/filelist"
 	"consort/shared/ids"
@@ -26,7 +27,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})
 	files = addFiles(files, c.GetSaveSweep().GetSecrets())
-	for _, job := range c.GetStartRows().GetJobs() {
+	for _, job := range slices.Concat(c.GetStartRows().GetJobs(), c.GetStartTests().GetJobs()) {
 		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
 	}
 	files = addFiles(files, c.GetStageImport().GetPart().GetFiles())

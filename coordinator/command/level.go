@@ -28,13 +28,17 @@ const (
 	LevelPortals = 7
 	// LevelImports adds jobs, users and tokens that are imported from another system, and definitions that run its codes.
 	LevelImports = 8
+	// LevelOperations adds what operators of a federation plan and measure; docs/reference/feature-levels.md has the list.
+	LevelOperations = 9
 
-	newestLevel = LevelImports
+	newestLevel = LevelOperations
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil, c.usesSums(), c.usesSitePlans():
+		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":
 		return LevelImports
 	case c.usesPortals():
@@ -53,6 +57,16 @@ func (c *Command) NeededLevel() uint32 {
 	return LevelFirst
 }
 
+// RefusalAt returns the result of a command that needs more than a level, and nil for others.
+func (c *Command) RefusalAt(level uint32) *Result {
+	needed := c.NeededLevel()
+	if needed <= level {
+		return nil
+	}
+	return &Result{Code: Result_REFUSED,
+		Message: fmt.Sprintf("this needs feature level %d; see consort cluster upgrade", needed)}
+}
+
 // LoginByPortal is the method of a login that gives a token to the page of a portal.
 const LoginByPortal = "portal"
 
@@ -62,6 +76,11 @@ func (c *Command) usesPortals() bool {
 	return c.GetAddApplicationUser() != nil || len(c.GetAddToken().GetCodes()) > 0 ||
 		session.GetMethod() == LoginByPortal || session.GetOrigin() != "" || len(session.GetCodes()) > 0 ||
 		c.GetRecordLogin().GetMethod() == LoginByPortal
+}
+
+// usesSums reports whether a command is about the sums of use, budgets or energy.
+func (c *Command) usesSums() bool {
+	return c.GetCountStoredUse() != nil || c.GetSetBudget() != nil || c.GetGrantLeases().GetEnergy() != nil
 }
 
 // usesSweeps reports whether a command is about a sweep, or creates a job in a way that came with sweeps.

@@ -30,8 +30,11 @@ type Site struct {
 	t    testing.TB
 	key  ed25519.PrivateKey
 	siteapi.Enrolment
+	// ChangePoll changes each poll before it is sent; nil: nothing.
+	ChangePoll func(*siteapi.PollRequest)
 	// Clock sets the times in the site's tokens.
 	Clock   func() time.Time
+	Energy  *siteapi.Energy // for its polls
 	boot    string
 	journal []siteapi.AttemptInfo // the attempts of TakeLease, until the coordinator asks to forget them
 	number  uint64                // of the last fragment that was signed
@@ -134,12 +137,17 @@ func (s *Site) Poll(slots, wait int, at ...siteapi.AttemptInfo) *siteapi.PollRes
 // PollRequest returns the request of Poll, for tests that change it.
 func (s *Site) PollRequest(slots, wait int, at ...siteapi.AttemptInfo) siteapi.PollRequest {
 	room := siteapi.Capacity{Slots: slots, Cores: slots, MemoryBytes: 64 << 30}
-	return siteapi.PollRequest{
+	r := siteapi.PollRequest{
 		Protocol: siteapi.Protocol, Boot: s.boot, Version: "test", BatchSystem: "local",
 		WorkFolderID: "work", Free: room, Total: room,
 		Capabilities: siteapi.Capabilities{ScratchBytes: 1 << 40, Features: siteapi.FeatureLevels(definition.KnownLevel)},
 		Accepts:      []siteapi.AcceptRule{{}}, URLs: []string{"https://archive.example/"}, Attempts: at, Wait: wait,
+		Energy: s.Energy,
 	}
+	if s.ChangePoll != nil {
+		s.ChangePoll(&r)
+	}
+	return r
 }
 
 // Confirm confirms leases, and returns those that the site keeps.

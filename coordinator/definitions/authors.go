@@ -133,7 +133,12 @@ func (s *Service) Versions(p auth.Principal, name string) (all []*state.Definiti
 
 // ListOwn returns the current version of every definition that p may change, also of withdrawn ones.
 func (s *Service) ListOwn(p auth.Principal) ([]*Published, error) {
-	return s.list(func(r *state.Definition) bool { return s.AllowChange(p, r.Name) == nil })
+	return s.listRemaining(func(r *state.Definition) bool { return s.AllowChange(p, r.Name) == nil })
+}
+
+// ListAll is List with the withdrawn definitions.
+func (s *Service) ListAll(p auth.Principal) ([]*Published, error) {
+	return s.listRemaining(func(r *state.Definition) bool { return s.guard.MayReadVersion(p, r.Name, r.Version) })
 }
 
 // statuses are what authors can choose. A draft that gets the status published is a draft again.

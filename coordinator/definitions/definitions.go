@@ -50,6 +50,7 @@ type Published struct {
 	Definition *definition.Definition
 	Aliases    []string // without those that an operator has freed
 	Closed     string   // a text for users if the definition takes no new jobs, else empty
+	Removed    bool
 }
 
 // Service publishes and finds definitions.
@@ -121,6 +122,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	}
 	if d.Level() >= definition.LevelImports { // an older node could not read it
 		needed = max(needed, command.LevelImports)
+	}
+	if d.Level() >= definition.LevelTests {
+		needed = max(needed, command.LevelOperations)
 	}
 	if needed <= s.state.Level() {
 		return nil
@@ -255,9 +259,10 @@ func (s *Service) Find(p auth.Principal, ref string) (*Published, error) {
 	return e, err
 }
 
-// List returns the current version of every definition that p may use, by name. It leaves out withdrawn ones.
+// List returns the current version of every definition that p may use, by name. It leaves out withdrawn and removed
+// ones.
 func (s *Service) List(p auth.Principal) ([]*Published, error) {
-	return s.list(func(r *state.Definition) bool {
+	return s.listRemaining(func(r *state.Definition) bool {
 		return !r.IsWithdrawn() && s.guard.MayReadVersion(p, r.Name, r.Version)
 	})
 }
@@ -274,6 +279,12 @@ func (s *Service) GetFunc(match func(*definition.Definition) bool) (*Published, 
 	}
 	byAge := func(a, b *Published) int { return cmp.Compare(a.Record.PublishedUs, b.Record.PublishedUs) }
 	return slices.MinFunc(all, byAge), nil
+}
+
+// listRemaining is list without the removed definitions.
+func (s *Service) listRemaining(wanted func(*state.Definition) bool) ([]*Published, error) {
+	all, err := s.list(wanted)
+	return slices.DeleteFunc(all, func(e *Published) bool { return e.Removed }), err
 }
 
 func (s *Service) list(wanted func(*state.Definition) bool) ([]*Published, error) {
@@ -336,7 +347,7 @@ func (s *Service) parseRecord(record *state.Definition, closed *state.ClosedDefi
 		}
 	}
 	if closed != nil {
-		published.Closed = closed.Text()
+		published.Closed, published.Removed = closed.Text(), closed.Removed
 	}
 	if record.IsWithdrawn() {
 		published.Closed = record.Notice()

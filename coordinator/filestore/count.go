@@ -40,6 +40,11 @@ func (s *Service) Status(ctx context.Context) *userapi.Files {
 	case <-time.After(countWait):
 	case <-ctx.Done():
 	}
+	return s.LastCount()
+}
+
+// LastCount returns the last count of the files, or nil.
+func (s *Service) LastCount() *userapi.Files {
 	last, _ := s.counter.get()
 	return last
 }

@@ -110,7 +110,8 @@ func (h *Housekeeper) Run(ctx context.Context) {
 		defer close(deadlines)
 		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
 	}()
-	h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.migrate, h.archive, h.purge, h.removeUnreferenced, h.removeStray))
+	h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now,
+		h.round(h.migrate, h.countStoredUse, h.archive, h.purge, h.removeUnreferenced, h.removeStray))
 	<-deadlines
 }
 

@@ -49,6 +49,19 @@ func (h *Housekeeper) migrate(ctx context.Context, now time.Time, next *earliest
 	return h.repeat(ctx, &command.Migrate{Finish: finish, LateSites: late})
 }
 
+// countStoredUse adds the stored jobs to the sums of use, after the level has risen to command.LevelOperations.
+func (h *Housekeeper) countStoredUse(ctx context.Context, _ time.Time, _ *earliest) error {
+	var counting bool
+	err := h.cfg.State.View(func(v *state.View) (err error) {
+		counting, err = v.HasUncountedUse()
+		return err
+	})
+	if err != nil || !counting {
+		return err
+	}
+	return h.repeat(ctx, &command.CountStoredUse{})
+}
+
 // readMigration returns the step of the migration, the sites whose policies it needs, and when it began.
 func (h *Housekeeper) readMigration() (step state.Migration_Step, awaited []string, beganUs int64, err error) {
 	err = h.cfg.State.View(func(v *state.View) (err error) {

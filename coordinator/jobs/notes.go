@@ -21,7 +21,7 @@ func (j *Job) Notes() []string {
 	if j.Attempt != nil {
 		notes = j.Attempt.GetFacts().GetNotes()
 	}
-	notes = slices.Concat(notes, j.Results.GetValueNotes())
+	notes = slices.Concat(j.Attempt.TestNotes(), notes, j.Results.GetValueNotes())
 	if names := j.Spec.GetIgnoredFields(); names != "" {
 		notes = append(notes, "these fields were ignored, because the code does not declare them: "+names)
 	}

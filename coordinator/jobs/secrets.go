@@ -25,10 +25,12 @@ type Keys struct {
 	Secrets  []byte // encrypts the values of secret parameters
 	Requests []byte // makes the hashes by which repeated requests are recognised
 	Results  []byte // makes the keys in the addresses of shared results
+
+	FormerSecrets [][]byte // were Secrets before the keys were replaced; they only decrypt
 }
 
-func (s *Service) cipher() (cipher.AEAD, error) {
-	block, err := aes.NewCipher(s.cfg.Keys.Secrets)
+func newCipher(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +55,7 @@ func (s *Service) encryptSecrets(ctx context.Context, parameters []*command.Para
 }
 
 func (s *Service) encrypt(ctx context.Context, p *command.Parameter) (*command.Parameter, error) {
-	aead, err := s.cipher()
+	aead, err := newCipher(s.cfg.Keys.Secrets)
 	if err != nil {
 		return nil, err
 	}
@@ -71,10 +73,6 @@ func (s *Service) encrypt(ctx context.Context, p *command.Parameter) (*command.P
 
 // SecretValues reads the values of a secret parameter.
 func (s *Service) SecretValues(p *command.Parameter) ([]string, error) {
-	aead, err := s.cipher()
-	if err != nil {
-		return nil, err
-	}
 	f, err := s.cfg.Files.Open(p.Sha256)
 	if err != nil {
 		return nil, err
@@ -84,12 +82,25 @@ func (s *Service) SecretValues(p *command.Parameter) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := aead.Open(nil, nil, data, []byte(p.Name))
+	text, err := s.decrypt(data, p.Name)
 	if err != nil {
 		return nil, fmt.Errorf("its file is damaged, or pki/cluster.key is another cluster's: %w", err)
 	}
 	var values []string
 	return values, json.Unmarshal(text, &values)
+}
+
+func (s *Service) decrypt(data []byte, name string) (text []byte, err error) {
+	for _, key := range append([][]byte{s.cfg.Keys.Secrets}, s.cfg.Keys.FormerSecrets...) {
+		var aead cipher.AEAD
+		if aead, err = newCipher(key); err != nil {
+			return nil, err
+		}
+		if text, err = aead.Open(nil, nil, data, []byte(name)); err == nil {
+			break
+		}
+	}
+	return text, err
 }
 
 // GivenSecrets returns the names of the secret parameters that have a value.

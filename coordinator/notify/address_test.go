@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"consort/coordinator/command"
 	"consort/coordinator/state"
 )
 
@@ -65,7 +64,7 @@ func TestClientChecksAddresses(t *testing.T) {
 func TestErrorsHideAddresses(t *testing.T) {
 	w := newWebhooks(New(Config{PagesURL: func() string { return "" }}))
 	user := &state.User{Name: "ada", WebhookUrl: "https://127.0.0.1:1/marked-path?key=marked-value"}
-	err := w.post(t.Context(), user, &command.Notice{}, &Event{})
+	err := w.post(t.Context(), user, "id", &Event{})
 	if err == nil || !strings.Contains(err.Error(), "127.0.0.1: ") || strings.Contains(err.Error(), "marked") {
 		t.Errorf("the error is: %v", err)
 	}

@@ -104,7 +104,7 @@ func (m *mails) send(ctx context.Context, owner string) error {
 	}
 
 	if d.total+len(d.sweeps) > 0 && m.canReceive(owner, state.NotifyMail) {
-		err := m.sendMail(ctx, m.cfg.Accounts.User(owner).Email, d)
+		err := m.sendMail(ctx, m.cfg.Accounts.User(owner).Email, d.letter(m.cfg.PagesURL()))
 		if err := explainRefusal(err); errors.Is(err, errUnknownAddress) {
 			m.cfg.Logger.Warn("the mail address of a user does not exist", "owner", owner, "error", err)
 		} else if err != nil {
@@ -115,16 +115,21 @@ func (m *mails) send(ctx context.Context, owner string) error {
 }
 
 // sendMail sends a mail. After an error of a connection or a login, the error is errServer.
-func (m *mails) sendMail(ctx context.Context, to string, d *digest) error {
-	message, err := m.cfg.Mail.message(to, d, m.cfg.PagesURL())
+func (s *Service) sendMail(ctx context.Context, to string, l letter) error {
+	message, err := s.cfg.Mail.message(to, l)
 	if err != nil {
-		m.cfg.Logger.Warn("a mail address is malformed", "error", err)
+		s.cfg.Logger.Warn("a mail address is malformed", "error", err)
 		return nil // it cannot be sent later either
 	}
+	err = s.cfg.Mail.send(ctx, message)
+	s.health.tried(state.NotifyMail, err)
+	return err
+}
 
+func (m *Mail) send(ctx context.Context, message *mail.Msg) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	client, err := m.cfg.Mail.client(ctx)
+	client, err := m.client(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errServer, err)
 	}
@@ -139,8 +144,16 @@ func (m *mails) sendMail(ctx context.Context, to string, d *digest) error {
 	return nil
 }
 
+// letter is the content of a mail.
+type letter struct{ id, subject, body string }
+
+func (d *digest) letter(pages string) letter {
+	subject, body := d.text(pages)
+	return letter{d.id(), subject, body}
+}
+
 // message returns the mail with its headers. The library encodes them, so no text can add a header.
-func (m *Mail) message(to string, d *digest, pages string) (*mail.Msg, error) {
+func (m *Mail) message(to string, l letter) (*mail.Msg, error) {
 	from, err := netmail.ParseAddress(m.From)
 	if err != nil {
 		return nil, err
@@ -149,12 +162,11 @@ func (m *Mail) message(to string, d *digest, pages string) (*mail.Msg, error) {
 	if err := errors.Join(message.From(m.From), message.To(to)); err != nil {
 		return nil, err
 	}
-	subject, body := d.text(pages)
-	message.Subject(subject)
-	message.SetMessageIDWithValue(d.id() + from.Address[strings.LastIndex(from.Address, "@"):])
+	message.Subject(l.subject)
+	message.SetMessageIDWithValue(l.id + from.Address[strings.LastIndex(from.Address, "@"):])
 	message.SetDate()
 	message.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no automatic answers
-	message.SetBodyString(mail.TypeTextPlain, body)
+	message.SetBodyString(mail.TypeTextPlain, l.body)
 	return message, nil
 }
 

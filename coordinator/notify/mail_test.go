@@ -86,7 +86,7 @@ func TestEncryption(t *testing.T) {
 				Mail: m, PagesURL: func() string { return "https://c" }, Logger: slog.New(slog.DiscardHandler),
 			})}
 			d := newDigest(&state.Job{Id: "j1", Definition: "fold", Phase: "COMPLETED", Label: "étoile " + strings.Repeat("x", 60)})
-			if err := sender.sendMail(t.Context(), "ada@example.org", d); err != nil {
+			if err := sender.sendMail(t.Context(), "ada@example.org", d.letter("https://c")); err != nil {
 				t.Fatal(err)
 			}
 			got := <-server.Mails
@@ -99,7 +99,7 @@ func TestEncryption(t *testing.T) {
 	server := testenv.NewMailServer(t, 0)
 	m := &Mail{Server: fmt.Sprint("127.0.0.1:", server.Port), From: "consort@example.org"}
 	sender := &mails{New(Config{Mail: m, PagesURL: func() string { return "" }})}
-	err := sender.sendMail(t.Context(), "ada@example.org", newDigest(&state.Job{Phase: "ERROR"}))
+	err := sender.sendMail(t.Context(), "ada@example.org", letter{})
 	if err == nil || !strings.Contains(err.Error(), "STARTTLS") {
 		t.Errorf("without encryption: %v", err)
 	}

@@ -50,15 +50,17 @@ type Config struct {
 // Service sends notices while Run runs. The other methods work on every node.
 type Service struct {
 	cfg      Config
+	health   *health
 	stopping atomic.Bool
 	sending  sync.RWMutex // locked for reading while messages are sent
 }
 
 // New returns a Service.
-func New(cfg Config) *Service { return &Service{cfg: cfg} }
+func New(cfg Config) *Service { return &Service{cfg: cfg, health: newHealth()} }
 
 // Run sends notices until ctx ends. Only the leader calls it.
 func (s *Service) Run(ctx context.Context) {
+	defer s.health.mailFailure.Store(nil) // the next leader finds out for itself
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, sender := range []*sender{

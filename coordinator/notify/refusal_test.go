@@ -7,8 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"consort/coordinator/state"
 )
 
 // refusingServer answers RCPT of one connection with a text, and returns its address.
@@ -52,7 +50,7 @@ func TestRefusals(t *testing.T) {
 	} {
 		m := &Mail{Server: refusingServer(t, answer), From: "consort@example.org", TLS: TLSNone}
 		sender := &mails{New(Config{Mail: m, PagesURL: func() string { return "" }})}
-		err := explainRefusal(sender.sendMail(t.Context(), "ada@example.org", newDigest(&state.Job{Phase: "ERROR"})))
+		err := explainRefusal(sender.sendMail(t.Context(), "ada@example.org", letter{}))
 		if err == nil || !strings.Contains(err.Error(), answer[4:19]) {
 			t.Errorf("%q: got %v, want an error with the answer", answer, err)
 		}

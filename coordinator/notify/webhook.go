@@ -138,7 +138,8 @@ func (w *webhooks) send(ctx context.Context, owner string) error {
 	begin := time.Now()
 	for i, n := range notices {
 		if events[i] != nil {
-			if err := w.post(ctx, w.cfg.Accounts.User(owner), n, events[i]); err != nil {
+			id := n.Job + "-" + strconv.FormatInt(n.SinceUs, 36)
+			if err := w.post(ctx, w.cfg.Accounts.User(owner), id, events[i]); err != nil {
 				return err
 			}
 		}
@@ -176,8 +177,9 @@ func (w *webhooks) read(owner string) (notices []*command.Notice, events []*Even
 }
 
 // post sends one webhook. Only an answer of 200 to 299 is a success; its body is not read.
-func (w *webhooks) post(ctx context.Context, user *state.User, n *command.Notice, e *Event) error {
-	body, err := json.Marshal(e)
+func (w *webhooks) post(ctx context.Context, user *state.User, id string, event any) (err error) {
+	defer func() { w.health.tried(state.NotifyWebhook, err) }()
+	body, err := json.Marshal(event)
 	if err != nil {
 		return err
 	}
@@ -185,7 +187,6 @@ func (w *webhooks) post(ctx context.Context, user *state.User, n *command.Notice
 	if err != nil {
 		return err
 	}
-	id := n.Job + "-" + strconv.FormatInt(n.SinceUs, 36)
 	now := strconv.FormatInt(time.Now().Unix(), 10)
 	request.Header = http.Header{
 		"Content-Type":      {"application/json"},

@@ -16,7 +16,7 @@ import (
 )
 
 // EnsureHostKey loads the SSH host key from ssh_host_ed25519_key in dir, or creates it and its .pub file, in OpenSSH's
-// format. An existing key is never replaced: agents accept only the one that they received at their enrolment.
+// format. Only ReplaceKeys replaces it, because agents have pinned it.
 func EnsureHostKey(dir string) (ssh.Signer, error) {
 	path := filepath.Join(dir, "ssh_host_ed25519_key")
 	data, err := os.ReadFile(path)

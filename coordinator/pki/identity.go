@@ -123,6 +123,9 @@ func (i *Identity) use(cert, ca *x509.Certificate, key ed25519.PrivateKey) {
 	i.cert.Store(&tls.Certificate{Certificate: [][]byte{cert.Raw, ca.Raw}, PrivateKey: key, Leaf: cert})
 }
 
+// End returns when the certificate of the node ends.
+func (i *Identity) End() time.Time { return i.cert.Load().Leaf.NotAfter }
+
 // PeerTLS returns the TLS configuration for connections between nodes, for the calling and the answering side. Both
 // sides need a certificate of this cluster's authority that names this cluster and RoleNode. The caller sets
 // NextProtos.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"consort/shared/atomicfile"
 )
@@ -30,6 +31,13 @@ func readKeys(dir string, names []string) (Keys, error) {
 		}
 		keys[name] = data
 	}
+	for _, name := range optionalFiles {
+		if data, err := readOptional(dir, name); err != nil {
+			return nil, fmt.Errorf("read the keys of the cluster: %w", err)
+		} else if data != nil {
+			keys[name] = data
+		}
+	}
 	return keys, nil
 }
 
@@ -41,7 +49,10 @@ func (k Keys) save(dir string, names []string) error {
 	if err := os.MkdirAll(draft, 0o700); err != nil {
 		return fmt.Errorf("make directory of keys: %w", err)
 	}
-	for _, name := range names {
+	for _, name := range slices.Concat(names, optionalFiles) {
+		if k[name] == nil && slices.Contains(optionalFiles, name) {
+			continue
+		}
 		if err := atomicfile.Write(filepath.Join(draft, name), k[name], 0o600); err != nil {
 			return err
 		}

@@ -92,6 +92,9 @@ type Authority struct {
 	key     ed25519.PrivateKey
 }
 
+// End returns when the certificate of the authority ends.
+func (a *Authority) End() time.Time { return a.cert.NotAfter }
+
 // EnsureAuthority loads the authority from ca.crt and ca.key in dir, or creates it if there is none. The error is
 // ErrForeign if it belongs to another cluster.
 func EnsureAuthority(dir, cluster string) (*Authority, error) {

@@ -18,7 +18,7 @@ type Secret []byte
 
 const secretSize = 32
 
-// EnsureSecret loads the cluster's secret from cluster.key in dir, or creates it. An existing secret is never replaced:
+// EnsureSecret loads the cluster's secret from cluster.key in dir, or creates it. Only ReplaceKeys replaces it:
 // the values of secret parameters cannot be decrypted without it.
 func EnsureSecret(dir string) (Secret, error) {
 	path := filepath.Join(dir, "cluster.key")

@@ -25,6 +25,8 @@ type Answer struct {
 	HasData     bool      // inputs of the job are in its data folders
 	KeptUntil   time.Time // it keeps room for another job, which can start then at the latest; zero: it does not
 	Failed      bool      // the job failed there by the site's fault, so that others try first
+	FailsTest   bool      // the test of the job's code fails there
+	Downtime    string    // its next planned downtime, for users; empty: none
 }
 
 // Answers returns what each online site answers to a job, by name, and what would help: sentences on which changes of the
@@ -33,7 +35,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
 		return nil, nil
 	}
-	sites, needs := s.onlineSites(), j.Needs()
+	sites, needs := s.OnlineSites(), j.Needs()
 	answers = make([]Answer, len(sites))
 	for i, refusal := range needs.Refusals(sites) {
 		a, poll := &answers[i], sites[i].Poll
@@ -41,6 +43,10 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 		if refusal == nil {
 			a.Free, a.Total, a.Failed = poll.Free, poll.Total, needs.FailedAt(a.Site)
 			a.HasData = needs.DataAt(&sites[i]) > 0
+			a.FailsTest = sites[i].FailsTest(needs.Code())
+			if d := sites[i].Downtime; d != nil {
+				a.Downtime = d.Text
+			}
 			a.HasRoom = needs.Capacity().Fits(poll.Free, poll.Total)
 		}
 	}
@@ -75,10 +81,15 @@ func (a *Answer) Text() string {
 	if !a.KeptUntil.IsZero() {
 		text += "; it keeps room for a large job until " + minuteText(a.KeptUntil)
 	}
-	if a.Failed {
+	if a.FailsTest {
+		text += "; the test of this code fails there, so it gets the job only if no other site accepts it"
+	} else if a.Failed {
 		text += "; the job failed there, so another site tries first"
 	} else if a.HasData {
 		text += "; it has the job's data, so it is preferred"
+	}
+	if a.Downtime != "" {
+		text += "; the job would end before its " + a.Downtime
 	}
 	return text
 }

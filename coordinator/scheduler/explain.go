@@ -43,8 +43,8 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 		return ""
 	}
 
-	if s.cfg.State.Accounts().User(j.Owner).GetDisabled() {
-		return ownerDisabled
+	if why := s.whyStopped(j.Owner); why != "" {
+		return why
 	}
 	now := s.cfg.Now()
 	if j.NotBeforeUs > now.UnixMicro() {
@@ -85,9 +85,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 // explainDataWait returns for which site with its data a new job waits. It is empty if no site has less of the data.
 func (s *Scheduler) explainDataWait(needs *shape.Needs) string {
 	best, most, least := "", 0, math.MaxInt
-	for _, site := range s.onlineSites() {
+	for _, site := range s.OnlineSites() {
 		n := needs.DataAt(&site)
-		if needs.FailedAt(site.Name) || needs.Refusal(&site) != nil {
+		if needs.FailedAt(site.Name) || site.FailsTest(needs.Code()) || needs.Refusal(&site) != nil {
 			continue
 		}
 		if least = min(least, n); n > most {
@@ -114,20 +114,25 @@ func (s *Scheduler) needsAndProblem(id string) (needs *shape.Needs, problem erro
 	return needs.AddSoftware(s.definitionOf(needs.Code())), problem
 }
 
-// refusals returns for each online site why it cannot run a job, or that one of them can.
+// refusals returns for each online site why it cannot run a job, or that one of them can. Downtimes come
+// first, also those of sites that are switched off.
 func (s *Scheduler) refusals(needs *shape.Needs) (refusals []string, possible bool) {
-	for _, site := range s.onlineSites() {
-		reason := needs.Refusal(&site)
-		if reason == nil {
+	var downtimes []string
+	for _, site := range s.OnlineSites() {
+		switch reason := needs.Refusal(&site); {
+		case reason == nil:
 			return nil, true
+		case reason.Rule == shape.RuleDowntime:
+			downtimes = append(downtimes, site.Name+": "+reason.Text())
+		default:
+			refusals = append(refusals, site.Name+": "+reason.Text())
 		}
-		refusals = append(refusals, site.Name+": "+reason.Text())
 	}
-	return refusals, false
+	return slices.Concat(downtimes, s.offlineDowntimes(needs), refusals), false
 }
 
-// onlineSites returns the sites that are online, by name, with the rules of the coordinators for them.
-func (s *Scheduler) onlineSites() []shape.Site {
+// OnlineSites returns the sites that are online, by name, with the rules of the coordinators for them.
+func (s *Scheduler) OnlineSites() []shape.Site {
 	var found []shape.Site
 	for name, poll := range s.cfg.Presence.Online() {
 		newest := *poll
@@ -152,7 +157,7 @@ func (s *Scheduler) onlineSites() []shape.Site {
 // Sites returns the online sites that can run a job, by name. They may be busy.
 func (s *Scheduler) Sites(needs *shape.Needs) []string {
 	var names []string
-	sites := s.onlineSites()
+	sites := s.OnlineSites()
 	for i, refusal := range needs.Refusals(sites) {
 		if refusal == nil {
 			names = append(names, sites[i].Name)
@@ -164,7 +169,7 @@ func (s *Scheduler) Sites(needs *shape.Needs) []string {
 
 // SitesWithoutGrant returns the online sites that may not read the code of a job, by name.
 func (s *Scheduler) SitesWithoutGrant(needs *shape.Needs) (names []string) {
-	for _, site := range s.onlineSites() {
+	for _, site := range s.OnlineSites() {
 		if code := needs.Code(); site.MayRead != nil && !site.MayRead(code.Definition, code.Version) {
 			names = append(names, site.Name)
 		}

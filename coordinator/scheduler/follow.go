@@ -132,7 +132,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, s.updateRun(v, j)
 	}
 	s.queue.EndRun(id, now)
-	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isDisabled(j.Owner) {
+	if j == nil || j.Phase != uws.Queued || j.Waiting || s.isStopped(j.Owner) {
 		s.queue.Remove(id)
 		return false, nil
 	}
@@ -241,12 +241,16 @@ func (s *Scheduler) codeProblem(v *state.View, code shape.Code) error {
 
 // siteRules are the rules of the coordinators for a site. They are compared with ==.
 type siteRules struct {
-	closed string // why an operator lets no new jobs run there; may be empty
-	access *state.Access
-	rights uint64 // version of users, groups and access rules; 0 without an access rule
+	closed  string // why an operator lets no new jobs run there; may be empty
+	access  *state.Access
+	rights  uint64      // version of users, groups and access rules; 0 without an access rule and spent budgets
+	spentIn state.Month // the present month, if a budget for the site is used up; otherwise 0
 
 	needsGrants bool
 	grants      uint64 // version of the rules of definitions
+
+	downtime    downtime
+	failedTests string // name@version, with spaces between them
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -256,8 +260,11 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 	}
 	accounts := s.cfg.State.Accounts()
 	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion()}
+	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
-	if rules.access == nil {
+	if month := s.month(); accounts.HasSpentBudget(name, month) {
+		rules.spentIn = month
+	} else if rules.access == nil {
 		rules.rights = 0
 	}
 	reads, err := s.cfg.Guard.SiteReads(v, name)
@@ -269,6 +276,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 
 // applyRules adds rules of the coordinators to a site's own ones.
 func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
+	site.Downtime, site.FailedTests = rules.downtime.at(s.cfg.Now()), strings.Fields(rules.failedTests)
 	if rules.closed != "" {
 		closed := *site.Poll
 		closed.Drain, closed.Problem = true, rules.closed
@@ -276,6 +284,9 @@ func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
 	}
 	if name := site.Name; rules.needsGrants {
 		site.MayRead = func(code, version string) bool { return s.cfg.State.Accounts().SiteMayRead(name, code, version) }
+	}
+	if name := site.Name; rules.spentIn != 0 {
+		site.OverBudget = func(owner string) string { return s.overBudget(owner, name, rules.spentIn) }
 	}
 	if rules.access != nil {
 		object := auth.Site(site.Name)

@@ -92,15 +92,18 @@ func (s *Scheduler) rebuild() time.Duration {
 func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 	s.unreviewed = s.unreviewed || changed
 	since := time.Since(s.reviewed)
+	if s.rights != s.cfg.State.Accounts().RightsVersion() { // at once, so that no job starts above a budget
+		more = s.reviewOwners()
+	}
 	switch {
 	case s.unreviewed && since < reviewPause:
-		return false, reviewPause - since
+		return more, reviewPause - since
 	case !s.unreviewed && since < reviewTime:
-		return false, 0
+		return more, 0
 	}
 	s.reviewed, s.unreviewed = time.Now(), false
 	err := s.cfg.State.View(func(v *state.View) error {
-		more = s.reviewCodes(v)
+		more = s.reviewCodes(v) || more
 		more = s.reviewSites(v) || more
 		return nil
 	})
@@ -135,6 +138,8 @@ func (s *Scheduler) reviewSites(v *state.View) (changed bool) {
 		if isNew || !s.cfg.Presence.IsOnline(name) {
 			s.queue.SetOffline(name)
 			delete(s.sites, name)
+		} else if d := known.rules.downtime.at(s.cfg.Now()); d != nil {
+			s.queue.NearDowntime(name, d)
 		}
 		changed = changed || isNew
 	}

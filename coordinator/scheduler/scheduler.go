@@ -57,6 +57,7 @@ type Config struct {
 	Files       Files
 	Definitions Definitions
 	Presence    *sites.Presence
+	Sites       *sites.Service
 	Guard       *auth.Guard
 	Hub         *watch.Hub
 	Changes     *Changes // of the state
@@ -79,7 +80,8 @@ type Scheduler struct {
 	sites   map[string]*knownSite // those that offered room, and are online
 	granted map[string]struct{}   // jobs whose leases are being written to the log
 
-	disabled map[string]bool // owners whose jobs were left out of the queue
+	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
+	rights  uint64          // version of the accounts at the last reviewOwners
 
 	// The others are used by Run alone.
 	definitions   map[shape.Code]*definition.Definition // nil for one that cannot be read
@@ -105,7 +107,7 @@ func (s *Scheduler) reset() {
 	s.queue = queue.New(s.cfg.State.Accounts().FairGroup)
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
 	s.definitions = map[shape.Code]*definition.Definition{}
-	s.disabled = map[string]bool{}
+	s.stopped = map[string]bool{}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.

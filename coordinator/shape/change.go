@@ -58,7 +58,7 @@ func ChangeFor(r *Reason, asked siteapi.Resources, limits *definition.Limits) (C
 		c = Change{Memory, r.limit * parts / nodes}
 	case RuleScratch:
 		c = Change{Scratch, r.limit}
-	case RuleWallTime:
+	case RuleWallTime, RuleDowntime:
 		c = Change{RunLimit, r.limit}
 	case RuleNotWanted:
 		c = Change{Field: Wanted}

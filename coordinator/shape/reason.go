@@ -22,7 +22,9 @@ type Rule string
 const (
 	RuleProblem   Rule = "problem"    // the site takes no jobs, and says why
 	RuleDrain     Rule = "drain"      // the site takes no new jobs
+	RuleDowntime  Rule = "downtime"   // the job would not end before a planned downtime
 	RuleUser      Rule = "user"       // the coordinators do not let the owner use the site
+	RuleBudget    Rule = "budget"     // the owner's group has used up its budget for the site
 	RuleGrant     Rule = "grant"      // the site may not read the draft or restricted code
 	RuleNotWanted Rule = "not-wanted" // the user wants other sites
 	RuleAvoided   Rule = "avoided"    // the user avoids the site
@@ -62,7 +64,7 @@ func (r *Reason) Values() (need, limit string) {
 	case RuleMemory, RuleScratch:
 		// The limit is rounded down, so that the texts differ as the numbers do.
 		return config.Size(r.need).String(), config.Size(r.limit).Text()
-	case RuleWallTime:
+	case RuleWallTime, RuleDowntime:
 		if r.need == 0 {
 			return "unlimited", seconds(r.limit)
 		}
@@ -88,10 +90,12 @@ func seconds(n int64) string { return config.Duration(time.Duration(n) * time.Se
 func (r *Reason) Text() string {
 	need, limit := r.Values()
 	switch r.Rule {
-	case RuleProblem:
+	case RuleProblem, RuleBudget:
 		return command.Clip(r.what, maxProblem)
 	case RuleDrain:
 		return "it takes no new jobs at the moment"
+	case RuleDowntime:
+		return r.what
 	case RuleUser:
 		return "the job's owner may not use it"
 	case RuleGrant:

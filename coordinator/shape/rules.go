@@ -19,6 +19,7 @@ type Rules struct {
 	runLimits []int64                   // seconds, sorted
 	owners    map[string]bool           // that some rule names
 	allOwners bool                      // each owner counts
+	allLimits bool                      // each run limit counts
 	patterns  map[string]bool           // of URLs
 	byHost    map[string][]knownPattern // by scheme and host
 }
@@ -45,6 +46,14 @@ const maxClasses = 1000
 func (r *Rules) SeparateOwners() (changed bool) {
 	changed = !r.allOwners
 	r.allOwners = true
+	return changed
+}
+
+// SeparateRunLimits makes jobs with different run limits have different shapes. It is needed before a downtime, when the
+// greatest run limit of a site falls with time. It reports whether this changes shapes.
+func (r *Rules) SeparateRunLimits() (changed bool) {
+	changed = !r.allLimits
+	r.allLimits = true
 	return changed
 }
 
@@ -127,8 +136,10 @@ func hostKey(scheme, host string) string { return scheme + "://" + host }
 // Shape returns the shape of a job.
 func (r *Rules) Shape(n *Needs) Shape {
 	s := n.exact()
-	s.runLimit = r.limitClass(n.RunLimit)
-	if !r.allOwners && !r.owners[s.owner] {
+	if !r.allLimits {
+		s.runLimit = r.limitClass(n.RunLimit)
+	}
+	if !r.allOwners && !r.owners[s.owner] && s.owner != siteapi.TestOwner {
 		s.owner = ""
 	}
 	s.urls = r.matches(n.urls)

@@ -28,8 +28,14 @@ type Site struct {
 	Poll *siteapi.PollRequest // the newest one; its tags are not names of other sites
 	// MayUse reports whether an owner may use the site. Nil: everybody may. It needs Rules.SeparateOwners.
 	MayUse func(owner string) bool
+	// OverBudget returns which budget for this site an owner has used up, or "". It may be nil, and is like MayUse.
+	OverBudget func(owner string) string
 	// MayRead reports whether the site may read a version of a definition. Nil: it may read all.
 	MayRead func(name, version string) bool
+	// Downtime is its next planned downtime; nil: it has none. It needs Rules.SeparateRunLimits.
+	Downtime *Downtime
+	// FailedTests has name@version of the codes whose test fails there. The site accepts their jobs all the same.
+	FailedTests []string
 }
 
 // Code returns the code of the jobs.
@@ -107,7 +113,7 @@ func (n *Needs) exact() Shape {
 func (s *Shape) check(site *Site) Reason {
 	p := site.Poll
 	switch {
-	case site.MayUse != nil && !site.MayUse(s.owner):
+	case !site.isOpenTo(s.owner):
 		return Reason{Rule: RuleUser}
 	case s.avoided != "" && site.isNamed(s.avoided):
 		return Reason{Rule: RuleAvoided}
@@ -115,6 +121,10 @@ func (s *Shape) check(site *Site) Reason {
 		return Reason{Rule: RuleNotWanted, what: s.wanted}
 	case site.MayRead != nil && !site.MayRead(s.Code().Definition, s.Code().Version):
 		return Reason{Rule: RuleGrant, code: s.code, what: site.Name}
+	case site.OverBudget != nil && site.OverBudget(s.owner) != "":
+		return Reason{Rule: RuleBudget, what: site.OverBudget(s.owner)}
+	case site.Downtime != nil && site.Downtime.HasBegun:
+		return site.Downtime.reason(s.runLimit)
 	case p.Problem != "":
 		return Reason{Rule: RuleProblem, what: p.Problem}
 	case p.Drain:
@@ -131,7 +141,11 @@ func (s *Shape) check(site *Site) Reason {
 	if !canGet(s.urls, p) {
 		return Reason{Rule: RuleURL}
 	}
-	return needs.checkTotal(p.Total)
+	r := needs.checkTotal(p.Total)
+	if d := site.Downtime; r.Rule == "" && d != nil && (s.runLimit == 0 || s.runLimit > d.Left) {
+		return d.reason(s.runLimit)
+	}
+	return r
 }
 
 // isNamed reports whether the name or a tag of the site is in a list of joinLines.
@@ -176,7 +190,7 @@ func (s *Shape) checkPolicy(needs *resources, p *siteapi.PollRequest, runs bool)
 	return reason
 }
 
-// matches reports whether a rule is about the job's code and owner. An anonymous job matches no rule with owners.
+// matches reports whether a rule is about the job's code and owner.
 func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
 	if a.Definition != "" && a.Definition != code.Definition {
 		return false
@@ -186,7 +200,12 @@ func (s *Shape) matches(code *Code, a *siteapi.AcceptRule) bool {
 		(len(a.Digests) == 0 || slices.Contains(a.Digests, code.Digest)) &&
 		(len(a.Versions) == 0 || slices.Contains(a.Versions, version) ||
 			slices.Contains(a.Versions, siteapi.AnyVersion)) &&
-		(len(a.Owners) == 0 || s.owner != "" && slices.Contains(a.Owners, s.owner))
+		s.matchesOwner(a)
+}
+
+// matchesOwner is the part of matches for the owner. An anonymous job matches no rule with owners, and a test job all.
+func (s *Shape) matchesOwner(a *siteapi.AcceptRule) bool {
+	return len(a.Owners) == 0 || s.owner == siteapi.TestOwner || s.owner != "" && slices.Contains(a.Owners, s.owner)
 }
 
 // checkRule returns which limit of a rule the job exceeds.

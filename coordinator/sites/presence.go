@@ -26,6 +26,7 @@ const maxFormerBoots = 100
 // users (presencecopy.go).
 type Presence struct {
 	offlineAfter time.Duration // silence after which a site counts as offline
+	created      time.Time
 	hub          *watch.Hub
 	changes      *watch.Changes // by the name of the site
 
@@ -74,7 +75,7 @@ type Grants struct{ begun, done int }
 // NewPresence returns an empty Presence. A site counts as offline if it has not polled for the time offlineAfter.
 func NewPresence(offlineAfter time.Duration, hub *watch.Hub) *Presence {
 	return &Presence{offlineAfter: offlineAfter, hub: hub, sites: map[string]*sitePresence{}, leaderSince: time.Now(),
-		fresh: map[string]struct{}{}, changes: watch.NewChanges()}
+		fresh: map[string]struct{}{}, changes: watch.NewChanges(), created: time.Now()}
 }
 
 // BeginTerm is called when this node becomes the leader. The silence of all sites is measured from now on.
@@ -195,6 +196,18 @@ func (p *Presence) SilentSince(name string) time.Time {
 		return st.seen
 	}
 	return time.Time{}
+}
+
+// Offline reports whether a site is known to be offline, and for how long at least. A site that has not polled since
+// this process was started gets the usual time to do so. enrolled is the time since its enrolment.
+func (p *Presence) Offline(name string, enrolled time.Duration) (silence time.Duration, offline bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if st := p.sites[name]; st != nil {
+		return time.Since(st.seen), !p.online(st)
+	}
+	silence = min(enrolled, time.Since(p.created))
+	return silence, silence >= p.offlineAfter
 }
 
 // IsOnline reports whether a site is online.
@@ -324,9 +337,9 @@ type Status struct {
 	BlockedRules []string // the site's messages why some of its rules get no jobs
 }
 
-// status returns the status of a site from its polls. It is empty if the site has not polled since this process was
+// Status returns the status of a site from its polls. It is empty if the site has not polled since this process was
 // started.
-func (p *Presence) status(name string) Status {
+func (p *Presence) Status(name string) Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	st := p.sites[name]

@@ -13,6 +13,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -47,6 +48,7 @@ type State interface {
 	Viewer
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
+	SitesVersion() uint64
 }
 
 // Viewer reads records of the state.
@@ -69,14 +71,17 @@ type Config struct {
 }
 
 // Service adds, enrols, authenticates, revokes and lists sites.
-type Service struct{ cfg Config }
+type Service struct {
+	cfg     Config
+	records atomic.Pointer[records]
+}
 
 // New returns a Service.
 func New(cfg Config) *Service {
 	if cfg.WallClock == nil {
 		cfg.WallClock = time.Now
 	}
-	return &Service{cfg}
+	return &Service{cfg: cfg}
 }
 
 // Add adds a site and returns its enrolment token. If the site exists, it gets a new token, and the old one becomes
@@ -263,7 +268,7 @@ func (s *Service) SeesWeaknesses(p auth.Principal, site string) bool {
 	return s.CountsJobs(p) || s.cfg.Guard.Allow(p, auth.ManageSite, auth.Site(site)) == nil
 }
 
-// List returns every site, by name.
+// List returns every site, by name. Neither the list nor the records may be changed.
 func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, error) {
 	if err := s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster); err != nil {
 		return nil, err
@@ -271,19 +276,27 @@ func (s *Service) List(ctx context.Context, p auth.Principal) ([]*state.Site, er
 	if err := s.cfg.Log.WaitRead(ctx); err != nil {
 		return nil, err
 	}
-	var all []*state.Site
-	err := s.cfg.State.View(func(v *state.View) (err error) {
-		all, err = v.Sites()
-		return err
-	})
-	return all, err
+	return s.All()
 }
 
 // Status returns the current status of a site.
 func (s *Service) Status(name string) Status {
-	status := s.cfg.Presence.status(name)
+	status := s.cfg.Presence.Status(name)
 	status.OpenAttempts = len(s.cfg.State.OpenAttempts(name))
 	return status
+}
+
+// StateWord returns "revoked", "online", "invited" or "offline".
+func StateWord(site *state.Site, now Status) string {
+	switch {
+	case site.RevokedUs > 0:
+		return "revoked"
+	case now.Online:
+		return "online"
+	case site.EnrolledUs == 0:
+		return "invited"
+	}
+	return "offline"
 }
 
 // IsRevoked reports whether the key of a site was revoked. An unknown site counts as revoked.

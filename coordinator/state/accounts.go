@@ -36,9 +36,10 @@ const (
 
 // Scopes of tokens: what a token can be used for, as far as its user has the right.
 const (
-	ScopeAll  = "all"
-	ScopeJobs = "jobs" // reading, and creating and changing jobs
-	ScopeRead = "read"
+	ScopeAll    = "all"
+	ScopeJobs   = "jobs" // reading, and creating and changing jobs
+	ScopeRead   = "read"
+	ScopeBackup = command.ScopeBackup
 )
 
 // UserNameRule says which names users can have.
@@ -66,6 +67,7 @@ type Accounts struct {
 	mu     sync.RWMutex
 	users  map[string]*User
 	groups map[string]*Group
+	spent  map[string]*Group // those with a budget that is used up
 	tokens map[string]*Token // by id
 	hashes map[[sha256.Size]byte]*Token
 	access map[Restricted]*Access
@@ -83,7 +85,7 @@ type Restricted struct {
 func NewAccounts(records ...proto.Message) *Accounts {
 	a := &Accounts{
 		users: map[string]*User{}, groups: map[string]*Group{}, tokens: map[string]*Token{},
-		hashes: map[[sha256.Size]byte]*Token{}, access: map[Restricted]*Access{},
+		hashes: map[[sha256.Size]byte]*Token{}, access: map[Restricted]*Access{}, spent: map[string]*Group{},
 	}
 	a.Add(records...)
 	return a
@@ -105,8 +107,10 @@ func (a *Accounts) Add(records ...proto.Message) {
 			a.users[r.Name] = r
 		case *Group:
 			a.groups[r.Name] = r
+			a.noteSpent(r)
 		case *command.DeleteGroup:
 			delete(a.groups, r.Name)
+			delete(a.spent, r.Name)
 		case *Token:
 			a.tokens[r.Id], a.hashes[[sha256.Size]byte(r.Sha256)] = r, r
 		case *Access:
@@ -132,6 +136,7 @@ func (a *Accounts) replace(other *Accounts) {
 	defer a.mu.Unlock()
 	a.users, a.groups, a.tokens, a.hashes, a.access =
 		other.users, other.groups, other.tokens, other.hashes, other.access
+	a.spent = other.spent
 	a.rights++
 	a.grants++
 }

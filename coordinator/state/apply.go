@@ -138,8 +138,8 @@ func (t *tx) runOnce(c *command.Command) *command.Result {
 }
 
 func (t *tx) run(c *command.Command) *command.Result {
-	if c.NeededLevel() > levelOf(t.batch.meta) {
-		return refuse(command.Result_REFUSED, "this needs feature level %d; see consort cluster upgrade", c.NeededLevel())
+	if refusal := c.RefusalAt(levelOf(t.batch.meta)); refusal != nil {
+		return refusal
 	}
 	switch body := c.Body.(type) {
 	case *command.Command_LeaderStarted:
@@ -159,8 +159,7 @@ func (t *tx) run(c *command.Command) *command.Result {
 	case *command.Command_RecordComparison:
 		return t.recordComparison(body.RecordComparison)
 	case *command.Command_RecordBackup:
-		t.audit(&AuditEntry{Action: "backup", Kind: "cluster"})
-		return &command.Result{}
+		return t.recordBackup(body.RecordBackup)
 	case *command.Command_MarkState:
 		return &command.Result{Index: t.index}
 	case *command.Command_PublishDefinition:
@@ -175,6 +174,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.grantSites(body.GrantSites)
 	case *command.Command_Migrate:
 		return t.migrate(body.Migrate)
+	case *command.Command_CountStoredUse:
+		return t.countStoredUse()
+	case *command.Command_SetBudget:
+		return t.setBudget(body.SetBudget)
 	case *command.Command_CreateJob:
 		return t.createJob(body.CreateJob, nil)
 	case *command.Command_UpdateJob:
@@ -211,8 +214,22 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.enrolSite(body.EnrolSite)
 	case *command.Command_RevokeSite:
 		return t.revokeSite(body.RevokeSite)
+	case *command.Command_PlanDowntime:
+		return t.planDowntime(body.PlanDowntime)
+	case *command.Command_CancelDowntime:
+		return t.cancelDowntime(body.CancelDowntime)
+	case *command.Command_Announce:
+		return t.announce(body.Announce)
+	case *command.Command_StartTests:
+		return t.startTests(body.StartTests)
+	case *command.Command_EndTests:
+		return t.endTests(body.EndTests)
+	case *command.Command_RequestTests:
+		return t.requestTests(body.RequestTests)
 	case *command.Command_SetClosed:
 		return t.setClosed(body.SetClosed)
+	case *command.Command_Remove:
+		return t.remove(body.Remove)
 	case *command.Command_PutFirst:
 		return t.putFirst(body.PutFirst)
 	case *command.Command_HoldFolder:
@@ -247,6 +264,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.markNotified(body.MarkNotified)
 	case *command.Command_SetWebhook:
 		return t.setWebhook(body.SetWebhook)
+	case *command.Command_SetAlerts:
+		return t.setAlerts(body.SetAlerts)
 	case *command.Command_Retract:
 		return t.retract(body.Retract)
 	case *command.Command_ShareJob:

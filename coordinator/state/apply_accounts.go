@@ -38,6 +38,9 @@ func (t *tx) saveUser(c *command.SaveUser) *command.Result {
 	}
 	u := &User{Name: c.Name, CreatedUs: t.now}
 	exists := t.get(keyUser(c.Name), u)
+	if u.RemovedUs > 0 {
+		return refuseRemoved("user", u.Name)
+	}
 	if refusal := checkExists("user", c.Name, c.Create, exists); refusal != nil {
 		return refusal
 	}
@@ -229,7 +232,7 @@ func (t *tx) removeMembers(group string) bool {
 func (t *tx) addToken(c *command.AddToken) *command.Result {
 	if !validTokenID(c.Id) || !validHolder(c.User) || len(c.Sha256) != sha256.Size || len(c.Name) > maxText ||
 		c.CreatedWith != "" && !validTokenID(c.CreatedWith) ||
-		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead}, c.Scope) || c.ExpiresUs < 0 {
+		!slices.Contains([]string{ScopeAll, ScopeJobs, ScopeRead, ScopeBackup}, c.Scope) || c.ExpiresUs < 0 {
 		return refuse(command.Result_INVALID, "the token's id, user, name, hash, scope or end is malformed")
 	}
 	if t.has(keyTokenHash(c.Sha256)) {
@@ -261,10 +264,16 @@ func (t *tx) prepareUser(c *command.AddToken, _ *Token) *command.Result {
 	switch {
 	case !exists && !c.Configured:
 		return refuse(command.Result_NOT_FOUND, "there is no user %.150q", c.User)
+	case u.RemovedUs > 0 && c.Configured: // the token opens nothing, and must not keep the node from starting
+		return nil
+	case u.RemovedUs > 0:
+		return refuseRemoved("user", u.Name)
 	case u.Application != "":
 		return refuseApplicationUser(u)
 	case len(c.Codes) > 0:
 		return refuse(command.Result_INVALID, "only the token of an application has a list of codes")
+	case c.Scope == ScopeBackup && !isOperator(u):
+		return refuse(command.Result_REFUSED, "only an operator can have a token for backups, and %s is none", u.Name)
 	}
 	newOperator := c.Configured && c.Operator && !slices.Contains(u.Roles, RoleOperator)
 	if newOperator {

@@ -245,7 +245,7 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	retry := t.spec(j.Id).Retry
 	class, message := definition.Class(command.Clip(c.Class, maxReason)), command.Clip(c.Message, maxReason)
 	failure := &Failure{Class: string(class), Message: message}
-	if isFaultOfSite(class) {
+	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
 	}
 	needsUser := class == definition.ClassQuota || class == definition.ClassLost && retry.GetLost() != "stop"
@@ -359,11 +359,14 @@ func (t *tx) closeAttempt(c *command.CloseAttempt) *command.Result {
 func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 	a.State, a.ClosedUs = state, t.now
 	t.countCoreTime(j, a)
+	t.countUse(j, a)
 	t.put(keyAttempt(a.Job, a.Epoch), a)
 	if !a.MayResume { // a silent site has not reported yet what the attempt used and wrote
 		t.indexAttemptEnd(j, a)
 	}
+	t.noteAtSite(j, a)
 	j.AttemptOpen = false
+	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Attempt: a})
 }
 
 // queuePurge requests the removal of the staged manifest of an attempt without results.

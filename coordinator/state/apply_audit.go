@@ -165,7 +165,7 @@ func (t *tx) auditAccount(k key, record proto.Message) {
 var (
 	ignoredFields = []protoreflect.Name{"name", "id", "user", "kind", "created_us", "revoked_us", "sha256", "configured"}
 	publicFields  = []protoreflect.Name{"roles", "groups", "users", "disabled", "max_jobs", "max_bytes", "share", "scope",
-		"expires_us", "codes", "application", "imported"}
+		"expires_us", "codes", "application", "imported", "alerts"}
 )
 
 // describeChanges lists the fields that differ, for example "roles: operator; email changed".

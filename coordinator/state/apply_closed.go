@@ -44,6 +44,8 @@ func (t *tx) drainSite(s *Site, c *command.SetClosed) {
 func (t *tx) closeDefinition(name string, c *command.SetClosed) *command.Result {
 	d, isStop := new(ClosedDefinition), c.Closed && c.ByOperator
 	switch {
+	case t.isRemovedDefinition(name):
+		return refuseRemoved("code", name)
 	case t.get(keyClosed(name), d) == c.Closed && d.Message == c.Message && (!isStop || d.ByOperator):
 		return new(command.Result) // repeated
 	case d.ByOperator && !c.ByOperator:
@@ -95,6 +97,9 @@ func (t *tx) isClosed(definition string, known map[string]bool) bool {
 
 // Text says to users that the definition is closed, and why.
 func (d *ClosedDefinition) Text() string {
+	if d.Removed {
+		return d.Name + " was removed, and takes no new jobs"
+	}
 	return withMessage(d.Name+" takes no new jobs at present", d.Message)
 }
 

@@ -49,6 +49,9 @@ func (t *tx) publishDefinition(c *command.PublishDefinition) *command.Result {
 		return &command.Result{Definition: c.Name}
 	}
 
+	if t.isRemovedDefinition(c.Name) {
+		return refuseRemoved("code", c.Name)
+	}
 	if count >= maxVersions {
 		return refuse(command.Result_REFUSED, "a definition has at most %d versions, and as many drafts", maxVersions)
 	}

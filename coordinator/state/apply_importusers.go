@@ -24,6 +24,9 @@ func (t *tx) importUser(c *command.ImportUser) *command.Result {
 		return refuse(command.Result_EXISTS, "there is a user %.150q already", c.Name)
 	}
 
+	if u.RemovedUs > 0 {
+		return new(command.Result)
+	}
 	if !proto.Equal(u.Former, now) {
 		added := namesWithout(now.Groups, u.Former.GetGroups())
 		if refusal := t.checkUser(&command.SaveUser{Email: &c.Email, Groups: &command.Names{Names: added}}); refusal != nil {

@@ -501,6 +501,7 @@ func (t *tx) deleteJob(j *Job) {
 	if !isFinal(j) {
 		j = t.abort(j, "deleted by its user", false)
 	}
+	t.countBeforeDeletion(j)
 	before, after := j, proto.CloneOf(j)
 	after.Deleted, after.DeletedUs, after.Sharing = true, t.now, nil
 	t.saveJob(before, after)

@@ -27,6 +27,10 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 	if refusal != nil {
 		return refusal
 	}
+	if !proto.Equal(s.Energy, c.Energy) {
+		s.Energy = c.Energy
+		t.put(keySite(s.Name), s)
+	}
 
 	r, closed := new(command.Result), map[string]bool{}
 	for _, l := range c.Leases {
@@ -35,7 +39,7 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 		case j != nil && isLeased(j, l, c.Site): // repeated
 		case j == nil || !t.canLease(j, l) || !c.Resume && (s.ClosedUs > 0 || t.isClosed(j.Definition, closed)):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
-		case !c.Resume && t.isOwnerDisabled(j), !t.openAttempt(j, l, c):
+		case !c.Resume && t.isOwnerDisabled(j), !t.openAttempt(j, l, c, s):
 			r.RefusedJobs = append(r.RefusedJobs, l.Job)
 		}
 	}
@@ -72,11 +76,11 @@ func (t *tx) canLease(j *Job, l *command.Lease) bool {
 
 // openAttempt opens an attempt of a job. It returns false if the command has no room for it: the records of a few jobs
 // are very large.
-func (t *tx) openAttempt(j *Job, l *command.Lease, c *command.GrantLeases) bool {
+func (t *tx) openAttempt(j *Job, l *command.Lease, c *command.GrantLeases, s *Site) bool {
 	before, after := j, proto.CloneOf(j)
 	after.Epoch, after.AttemptOpen, after.Site, after.Reason, after.NotBeforeUs = l.Epoch, true, c.Site, "", 0
 	a := &Attempt{Job: j.Id, Epoch: l.Epoch, Site: c.Site, WorkFolderId: c.WorkFolderId, State: AttemptLeased,
-		QueuedUs: j.QueuedUs, LeasedUs: t.now}
+		QueuedUs: j.QueuedUs, LeasedUs: t.now, Energy: c.Energy, TestOutcome: s.testWarning(j)}
 
 	const keys = 200 // bytes
 	if t.size+proto.Size(after)+proto.Size(a)+keys > maxBytes {

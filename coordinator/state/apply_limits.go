@@ -7,6 +7,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/config"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 
@@ -156,6 +157,9 @@ func (t *tx) limitsOf(owner string) (jobs, bytes int64) {
 }
 
 func greatestLimits(owner string, u *User, group func(name string) *Group) (jobs, bytes int64) {
+	if owner == siteapi.TestOwner {
+		return 0, 0
+	}
 	groups := []string{GroupAnonymous}
 	if owner != "" {
 		groups = u.AllGroups()

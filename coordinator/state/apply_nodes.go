@@ -101,6 +101,7 @@ func (t *tx) raiseLevel(c *command.FeatureLevel) *command.Result {
 	if c.GetLevel() > levelOf(t.batch.meta) {
 		t.level = c
 		t.beginMigration(c.Level)
+		t.beginCounting(c.Level)
 		t.audit(&AuditEntry{Action: "upgrade", Kind: "cluster", Details: fmt.Sprint("to feature level ", c.Level)})
 	}
 	return new(command.Result)

@@ -14,6 +14,9 @@ func (t *tx) findUser(name string) (*User, *command.Result) {
 	if !ValidUser(name) || !t.get(keyUser(name), u) {
 		return nil, refuse(command.Result_NOT_FOUND, "there is no user %.150q", name)
 	}
+	if u.RemovedUs > 0 {
+		return nil, refuseRemoved("user", name)
+	}
 	return u, nil
 }
 

@@ -73,8 +73,8 @@ func (t *tx) putFirst(c *command.PutFirst) *command.Result {
 	return jobResult(after)
 }
 
-// isFaultOfSite reports whether an attempt failed because of its site, so that another site may do better.
-func isFaultOfSite(c definition.Class) bool {
+// IsFaultOfSite reports whether an attempt failed because of its site, so that another site may do better.
+func IsFaultOfSite(c definition.Class) bool {
 	return slices.Contains([]definition.Class{definition.ClassSiteTransient, definition.ClassSiteConfig,
 		definition.ClassTransfer, definition.ClassLost}, c)
 }

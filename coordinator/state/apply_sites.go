@@ -33,6 +33,9 @@ func (t *tx) addSite(c *command.AddSite) *command.Result {
 	if s == nil {
 		s = &Site{Name: c.Name, AddedUs: t.now}
 	}
+	if s.RemovedUs > 0 {
+		return refuseRemoved("site", s.Name)
+	}
 	if bytes.Equal(s.TokenSha256, c.TokenSha256) || bytes.Equal(s.RedeemedSha256, c.TokenSha256) {
 		return new(command.Result) // repeated
 	}

@@ -101,6 +101,9 @@ func (b *batch) commit() error {
 		if slices.ContainsFunc(b.events, func(e Event) bool { return e.Kind == DefinitionEvent }) {
 			s.definitionsVersion.Add(1)
 		}
+		if slices.ContainsFunc(b.events, func(e Event) bool { return e.Kind == SiteEvent }) {
+			s.sitesVersion.Add(1)
+		}
 	})
 	s.accounts.Add(b.accounts...)
 	for _, t := range b.droppedTokens {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/command"
+	"consort/shared/siteapi"
 )
 
 // MaxShare is the greatest share of a group.
@@ -22,17 +23,12 @@ func (u *Usage) coreSecondsAt(us int64) int64 {
 }
 
 // countCoreTime adds the core time of an attempt to that of the job's owner: of all cores, since the code started. A
-// lost attempt can continue and end again, so what was counted before is subtracted. A code cannot run for longer than
-// its run limit; the rest is silence of the site, or the upload.
+// lost attempt can continue and end again, so what was counted before is subtracted.
 func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	if a.RunningUs == 0 || j.Deleted {
 		return
 	}
-	seconds := (t.now - a.RunningUs) / 1e6
-	if j.RunLimitSeconds > 0 {
-		seconds = min(seconds, j.RunLimitSeconds)
-	}
-	added := seconds*CoresOf(t.spec(j.Id).Resources) - a.CoreSeconds
+	added := longestRunUs(j, a, t.now)/1e6*CoresOf(t.spec(j.Id).Resources) - a.CoreSeconds
 	if added <= 0 {
 		return
 	}
@@ -40,6 +36,15 @@ func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	u := t.usage(j.Owner)
 	u.CoreSeconds, u.Week = u.coreSecondsAt(t.now)+added, weekOf(t.now)
 	t.saveUsage(j.Owner, u)
+}
+
+// longestRunUs returns for how long the code of an attempt can have run until a time. It cannot run for longer than its
+// run limit; the rest is silence of the site, or the upload.
+func longestRunUs(j *Job, a *Attempt, untilUs int64) int64 {
+	if j.RunLimitSeconds > 0 {
+		untilUs = min(untilUs, addSeconds(a.RunningUs, j.RunLimitSeconds))
+	}
+	return untilUs - a.RunningUs
 }
 
 // CoresOf returns the number of cores that a job reserves: at least one.
@@ -76,15 +81,22 @@ func (v *View) AllCoreSeconds() (map[string]int64, error) {
 func (a *Accounts) FairGroup(owner string) (name string, share int) {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
-	names := a.users[owner].GetGroups() // sorted
+	return fairGroup(owner, a.users[owner], func(name string) *Group { return a.groups[name] })
+}
+
+// fairGroup is FairGroup for the records of the owner and of groups. They are nil if there are none.
+func fairGroup(owner string, u *User, group func(name string) *Group) (name string, share int) {
+	names := u.GetGroups() // sorted
 	switch {
 	case owner == "":
 		names = []string{GroupAnonymous}
+	case owner == siteapi.TestOwner: // no budget pays for tests, or stops them
+		names = []string{owner}
 	case len(names) == 0:
 		names = []string{GroupUsers}
 	}
 	for _, n := range names {
-		if s := a.groups[n].ShareOrDefault(); s > share {
+		if s := group(n).ShareOrDefault(); s > share {
 			name, share = n, s
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state/badgerfiles"
 	"consort/shared/ids"
 )
@@ -25,10 +26,12 @@ var dumped = map[byte]proto.Message{
 	tagMeta: (*Meta)(nil), tagRaft: (*RaftConfiguration)(nil), tagJob: (*Job)(nil), tagSpec: (*Spec)(nil),
 	tagAttempt: (*Attempt)(nil), tagResults: (*Results)(nil), tagPart: (*ManifestPart)(nil), tagRequest: (*Request)(nil),
 	tagDefinition: (*Definition)(nil), tagSite: (*Site)(nil), tagContent: (*Content)(nil),
+	tagAnnouncement: (*command.Announcement)(nil), tagSiteDay: (*SiteDay)(nil), tagSiteTest: (*SiteTest)(nil),
 	tagUser: (*User)(nil), tagGroup: (*Group)(nil), tagToken: (*Token)(nil), tagAccess: (*Access)(nil),
 	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil), tagNodes: (*Nodes)(nil),
 	tagFragment: (*FragmentRecord)(nil), tagOccurrence: (*OccurrenceRecord)(nil), tagRetraction: (*Retraction)(nil),
-	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil),
+	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil), tagBackup: (*LastBackup)(nil),
+	tagSums: (*YearOfUse)(nil), tagUncounted: (*UncountedUse)(nil),
 	tagFormerJob: (*FormerJob)(nil), tagFormerFile: (*FormerFile)(nil),
 }
 

@@ -37,6 +37,7 @@ const (
 	tagMeta    = 'm' // m                                               Meta: applied index and term, last time, cluster
 	tagRaft    = 'M' // M                                               RaftConfiguration; not in Hash: nodes may differ
 	tagNodes   = '4' // 4                                               Nodes
+	tagBackup  = '@' // @                                               LastBackup; from level 9
 	tagScratch = '~' // ~                                               exists only while Erase runs
 
 	// Jobs.
@@ -86,6 +87,11 @@ const (
 	tagSiteKey     = 'u' // u public key, 32 bytes                          the site's name; former keys stay reserved
 	tagSiteToken   = 'v' // v SHA-256 of the token                          the site's name
 
+	// What users read about the sites; from level 9.
+	tagAnnouncement = '[' // [                                               command.Announcement
+	tagSiteDay      = ']' // ] text:site                                     SiteDay
+	tagSiteTest     = '^' // ^ text:site text:definition                     SiteTest
+
 	// Drafts, names of definitions, and limits; from level 5.
 	tagName       = '$' // $ text:name                                       DefinitionName
 	tagDraftUse   = '(' // ( text:name version                               DraftUse
@@ -129,6 +135,10 @@ const (
 	// Chains; from level 6.
 	tagFollower = '+' // + id:source kind id                                 by Job.awaits; the kinds are in chains.go
 	tagGathered = ',' // , id u32:part                                       GatheredPart
+
+	// Sums of use; from level 9.
+	tagSums      = ':' // : table u32:year text...                           YearOfUse; the tables are in sums.go
+	tagUncounted = ';' // ;                                                  UncountedUse
 
 	// Imported jobs; from level 8.
 	tagFormerJob      = '<' // < text:former id                              FormerJob

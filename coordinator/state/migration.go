@@ -74,18 +74,24 @@ func (t *tx) migrate(c *command.Migrate) *command.Result {
 
 // migrateKeys converts the next records with a tag, and goes to the next step after the last one.
 func (t *tx) migrateKeys(m *Migration, tag byte, convert func(key)) {
-	start := key(m.NextKey)
+	if m.NextKey = t.convertKeys(tag, m.NextKey, convert); m.NextKey == nil {
+		m.Step++
+	}
+}
+
+// convertKeys converts as many records with a tag as one command can, from start on. It returns the key of the next one,
+// or nil after the last one.
+func (t *tx) convertKeys(tag byte, start key, convert func(key)) (next key) {
 	if len(start) == 0 {
 		start = newKey(tag)
 	}
 	for i, k := range t.storedKeysFrom(newKey(tag), start, maxMigrated+1) {
 		if i == maxMigrated || len(t.writeOrder) > maxKeys/2 || t.size > maxBytes/4 {
-			m.NextKey = k
-			return
+			return k
 		}
 		convert(k)
 	}
-	m.Step, m.NextKey = m.Step+1, nil
+	return nil
 }
 
 // migrateJob counts the inputs of a job once, and records that it needs its draft. Its site keeps access to its code.

@@ -472,21 +472,26 @@ func TestModel(t *testing.T) {
 		defer w.s.Close()
 		m := &model{jobs: map[string]*modelJob{}}
 		nodes, portals := newNodesModel(), newPortalsModel()
-		var entries []Entry
+		operations, entries := newOperationsModel(rt, w, portals)
 		if m.chains = rapid.Bool().Draw(rt, "chains"); m.chains {
 			nodes.level = command.LevelSweeps
-			entries = append(entries, w.entry(command.New("", &command.FeatureLevel{Level: nodes.level})))
-			if _, err := w.s.ApplyBatch(entries); err != nil {
-				rt.Fatal(err)
-			}
+			entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
 		}
 		n := rapid.IntRange(60, 250).Draw(rt, "commands")
-		for range n {
+		upgradeAt := n - rapid.IntRange(0, n).Draw(rt, "commands after the upgrade")
+		for i := range n {
+			if i == upgradeAt {
+				nodes.level = command.KnownLevel
+				entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
+			}
 			if rapid.Bool().Draw(rt, "about nodes") {
 				entries = append(entries, nodes.step(rt, w))
 			}
 			if rapid.IntRange(0, 2).Draw(rt, "about portals") == 0 {
 				entries = append(entries, portals.step(rt, w))
+			}
+			if rapid.IntRange(0, 2).Draw(rt, "about operations") == 0 {
+				entries = append(entries, operations.step(rt, w))
 			}
 			body := drawCommand(rt, m)
 			before := hashRecords(rt, w.s)
@@ -510,12 +515,14 @@ func TestModel(t *testing.T) {
 				rt.Fatalf("%T %v was refused (%v) but changed the state", body, body, got)
 			}
 			compare(rt, w, m)
+			operations.noteDeleted(m, w.s.Level())
 		}
 		entries = append(entries, purgeAllQueued(rt, w)...)
 		checkEvents(rt, w.events)
 		checkStore(rt, w.s)
 		checkProvenanceIndexes(rt, w.s)
 		replay(t, rt, w, furnished, entries)
+		operations.checkSums(rt, w, m)
 	})
 }
 

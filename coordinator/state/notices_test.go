@@ -166,3 +166,22 @@ func TestDeletedNoticesAreNotRead(t *testing.T) {
 		t.Errorf("%+v with %.0f allocations", found, allocations)
 	}
 }
+
+func TestSetAlerts(t *testing.T) {
+	w := newTestStore(t).setUp()
+	w.ok(&command.SaveUser{Name: "ada", Create: true})
+	w.expect(command.Result_REFUSED, &command.SetAlerts{User: "ada", Alerts: NotifyMail})
+	w.ok(&command.FeatureLevel{Level: command.LevelOperations})
+	w.expect(command.Result_NOT_FOUND, &command.SetAlerts{User: "eve", Alerts: NotifyMail})
+	w.expect(command.Result_INVALID, &command.SetAlerts{User: "ada", Alerts: "pigeon"})
+	for _, alerts := range []string{NotifyMail, NotifyWebhook, ""} {
+		w.ok(&command.SetAlerts{User: "ada", Alerts: alerts})
+		got := ""
+		for _, u := range w.s.Accounts().UsersWithAlerts() {
+			got += u.Alerts
+		}
+		if got != alerts {
+			t.Errorf("alerts %q, want %q", got, alerts)
+		}
+	}
+}

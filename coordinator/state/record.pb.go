@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -1476,19 +1476,22 @@ type Attempt struct {
 	WorkFolderId string                 `protobuf:"bytes,4,opt,name=work_folder_id,json=workFolderId,proto3" json:"work_folder_id,omitempty"` // of the site, at the time of the lease
 	State        string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                     // open: leased staging submitted running suspended uploading
 	// ended: committed failed lost cancelled returned
-	Cancelling    bool           `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
-	LeasedUs      int64          `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
-	RunningUs     int64          `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
-	ClosedUs      int64          `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
-	Facts         *command.Facts `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
-	Class         string         `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
-	Message       string         `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Parts         int32          `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
-	Fragment      uint64         `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
-	MayResume     bool           `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
-	QueuedUs      int64          `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
-	ClockUs       int64          `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
-	CoreSeconds   int64          `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
+	Cancelling    bool            `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
+	LeasedUs      int64           `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
+	RunningUs     int64           `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
+	ClosedUs      int64           `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
+	Facts         *command.Facts  `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
+	Class         string          `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
+	Message       string          `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Parts         int32           `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
+	Fragment      uint64          `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
+	MayResume     bool            `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
+	QueuedUs      int64           `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
+	ClockUs       int64           `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
+	CoreSeconds   int64           `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
+	Counted       *CountedUse     `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                            // these from level 9
+	Energy        *command.Energy `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                              // of the site, at the time of the lease
+	TestOutcome   string          `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"` // failed or differs, if the code's test had that outcome there at the lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,6 +1652,327 @@ func (x *Attempt) GetCoreSeconds() int64 {
 	return 0
 }
 
+func (x *Attempt) GetCounted() *CountedUse {
+	if x != nil {
+		return x.Counted
+	}
+	return nil
+}
+
+func (x *Attempt) GetEnergy() *command.Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
+func (x *Attempt) GetTestOutcome() string {
+	if x != nil {
+		return x.TestOutcome
+	}
+	return ""
+}
+
+// CountedUse is what an attempt has added to the sums of use. It is subtracted if the attempt is counted again.
+type CountedUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	EndedUs       int64                  `protobuf:"varint,2,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	WallMs        int64                  `protobuf:"varint,3,opt,name=wall_ms,json=wallMs,proto3" json:"wall_ms,omitempty"`
+	Cores         int64                  `protobuf:"varint,4,opt,name=cores,proto3" json:"cores,omitempty"`
+	Gpus          int64                  `protobuf:"varint,5,opt,name=gpus,proto3" json:"gpus,omitempty"`
+	CpuMs         int64                  `protobuf:"varint,6,opt,name=cpu_ms,json=cpuMs,proto3" json:"cpu_ms,omitempty"` // 0: not measured
+	First         bool                   `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`              // no earlier attempt of the job ran
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountedUse) Reset() {
+	*x = CountedUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountedUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountedUse) ProtoMessage() {}
+
+func (x *CountedUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountedUse.ProtoReflect.Descriptor instead.
+func (*CountedUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CountedUse) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *CountedUse) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetWallMs() int64 {
+	if x != nil {
+		return x.WallMs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetCores() int64 {
+	if x != nil {
+		return x.Cores
+	}
+	return 0
+}
+
+func (x *CountedUse) GetGpus() int64 {
+	if x != nil {
+		return x.Gpus
+	}
+	return 0
+}
+
+func (x *CountedUse) GetCpuMs() int64 {
+	if x != nil {
+		return x.CpuMs
+	}
+	return 0
+}
+
+func (x *CountedUse) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
+// YearOfUse has the sums of one year for some names; see sums.go. Names that its table does not have are empty.
+type YearOfUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Code          string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
+	Site          string                 `protobuf:"bytes,4,opt,name=site,proto3" json:"site,omitempty"`
+	Year          int32                  `protobuf:"varint,5,opt,name=year,proto3" json:"year,omitempty"`
+	Months        []int64                `protobuf:"varint,6,rep,packed,name=months,proto3" json:"months,omitempty"` // for each month with use: its number from 0 to 11, then the numbers of a Sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *YearOfUse) Reset() {
+	*x = YearOfUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *YearOfUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*YearOfUse) ProtoMessage() {}
+
+func (x *YearOfUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use YearOfUse.ProtoReflect.Descriptor instead.
+func (*YearOfUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *YearOfUse) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *YearOfUse) GetYear() int32 {
+	if x != nil {
+		return x.Year
+	}
+	return 0
+}
+
+func (x *YearOfUse) GetMonths() []int64 {
+	if x != nil {
+		return x.Months
+	}
+	return nil
+}
+
+// UncountedUse exists until the attempts from before level 9 are counted.
+type UncountedUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NextKey       []byte                 `protobuf:"bytes,1,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UncountedUse) Reset() {
+	*x = UncountedUse{}
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UncountedUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UncountedUse) ProtoMessage() {}
+
+func (x *UncountedUse) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UncountedUse.ProtoReflect.Descriptor instead.
+func (*UncountedUse) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UncountedUse) GetNextKey() []byte {
+	if x != nil {
+		return x.NextKey
+	}
+	return nil
+}
+
+// Budget limits the core time of a group. The first fields are those of command.SetBudget.
+type Budget struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	After         int32                  `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"`
+	Before        int32                  `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`
+	CoreMs        int64                  `protobuf:"varint,4,opt,name=core_ms,json=coreMs,proto3" json:"core_ms,omitempty"`
+	UsedUp        bool                   `protobuf:"varint,5,opt,name=used_up,json=usedUp,proto3" json:"used_up,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Budget) Reset() {
+	*x = Budget{}
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Budget) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Budget) ProtoMessage() {}
+
+func (x *Budget) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Budget.ProtoReflect.Descriptor instead.
+func (*Budget) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Budget) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *Budget) GetAfter() int32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Budget) GetBefore() int32 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
+func (x *Budget) GetCoreMs() int64 {
+	if x != nil {
+		return x.CoreMs
+	}
+	return 0
+}
+
+func (x *Budget) GetUsedUp() bool {
+	if x != nil {
+		return x.UsedUp
+	}
+	return false
+}
+
 type ManifestPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         []*command.File        `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
@@ -1658,7 +1982,7 @@ type ManifestPart struct {
 
 func (x *ManifestPart) Reset() {
 	*x = ManifestPart{}
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1994,7 @@ func (x *ManifestPart) String() string {
 func (*ManifestPart) ProtoMessage() {}
 
 func (x *ManifestPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[14]
+	mi := &file_coordinator_state_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +2007,7 @@ func (x *ManifestPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestPart.ProtoReflect.Descriptor instead.
 func (*ManifestPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{14}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ManifestPart) GetFiles() []*command.File {
@@ -1707,7 +2031,7 @@ type Results struct {
 
 func (x *Results) Reset() {
 	*x = Results{}
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +2043,7 @@ func (x *Results) String() string {
 func (*Results) ProtoMessage() {}
 
 func (x *Results) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[15]
+	mi := &file_coordinator_state_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +2056,7 @@ func (x *Results) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Results.ProtoReflect.Descriptor instead.
 func (*Results) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{15}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Results) GetEpoch() uint64 {
@@ -1799,7 +2123,7 @@ type Definition struct {
 
 func (x *Definition) Reset() {
 	*x = Definition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +2135,7 @@ func (x *Definition) String() string {
 func (*Definition) ProtoMessage() {}
 
 func (x *Definition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[16]
+	mi := &file_coordinator_state_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +2148,7 @@ func (x *Definition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Definition.ProtoReflect.Descriptor instead.
 func (*Definition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{16}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Definition) GetName() string {
@@ -1937,7 +2261,7 @@ type DefinitionName struct {
 
 func (x *DefinitionName) Reset() {
 	*x = DefinitionName{}
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2273,7 @@ func (x *DefinitionName) String() string {
 func (*DefinitionName) ProtoMessage() {}
 
 func (x *DefinitionName) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[17]
+	mi := &file_coordinator_state_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2286,7 @@ func (x *DefinitionName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionName.ProtoReflect.Descriptor instead.
 func (*DefinitionName) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{17}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DefinitionName) GetName() string {
@@ -1996,7 +2320,7 @@ type DraftUse struct {
 
 func (x *DraftUse) Reset() {
 	*x = DraftUse{}
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2332,7 @@ func (x *DraftUse) String() string {
 func (*DraftUse) ProtoMessage() {}
 
 func (x *DraftUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[18]
+	mi := &file_coordinator_state_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2345,7 @@ func (x *DraftUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DraftUse.ProtoReflect.Descriptor instead.
 func (*DraftUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{18}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DraftUse) GetUsedUs() int64 {
@@ -2041,7 +2365,7 @@ type OwnedInput struct {
 
 func (x *OwnedInput) Reset() {
 	*x = OwnedInput{}
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2377,7 @@ func (x *OwnedInput) String() string {
 func (*OwnedInput) ProtoMessage() {}
 
 func (x *OwnedInput) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[19]
+	mi := &file_coordinator_state_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2390,7 @@ func (x *OwnedInput) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnedInput.ProtoReflect.Descriptor instead.
 func (*OwnedInput) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{19}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OwnedInput) GetJobs() int64 {
@@ -2089,7 +2413,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2425,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[20]
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2438,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{20}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -2145,6 +2469,59 @@ func (x *Migration) GetLateSites() []string {
 	return nil
 }
 
+// LastBackup is the newest backup that was completed; from level 9.
+type LastBackup struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeUs        int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`                   // of its state
+	MissingFiles  int64                  `protobuf:"varint,2,opt,name=missing_files,json=missingFiles,proto3" json:"missing_files,omitempty"` // that no node could read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LastBackup) Reset() {
+	*x = LastBackup{}
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LastBackup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LastBackup) ProtoMessage() {}
+
+func (x *LastBackup) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
+func (*LastBackup) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *LastBackup) GetTimeUs() int64 {
+	if x != nil {
+		return x.TimeUs
+	}
+	return 0
+}
+
+func (x *LastBackup) GetMissingFiles() int64 {
+	if x != nil {
+		return x.MissingFiles
+	}
+	return 0
+}
+
 type Site struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2158,15 +2535,22 @@ type Site struct {
 	RevokedUs      int64                  `protobuf:"varint,9,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"`
 	LastFragment   uint64                 `protobuf:"varint,10,opt,name=last_fragment,json=lastFragment,proto3" json:"last_fragment,omitempty"`   // greatest number of a stored fragment
 	FormerKeys     [][]byte               `protobuf:"bytes,11,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`          // earlier public keys: older fragments are signed with them
+	Energy         *command.Energy        `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                                   // at its last lease; from level 9
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
+	// These are from level 9.
+	Downtimes        []*command.Downtime `protobuf:"bytes,280,rep,name=downtimes,proto3" json:"downtimes,omitempty"`                        // by start; some may have ended
+	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
+	DifferingTests   []string            `protobuf:"bytes,282,rep,name=differing_tests,json=differingTests,proto3" json:"differing_tests,omitempty"`
+	TestsRequestedUs int64               `protobuf:"varint,283,opt,name=tests_requested_us,json=testsRequestedUs,proto3" json:"tests_requested_us,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2178,7 +2562,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[21]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2191,7 +2575,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{21}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Site) GetName() string {
@@ -2271,6 +2655,13 @@ func (x *Site) GetFormerKeys() [][]byte {
 	return nil
 }
 
+func (x *Site) GetEnergy() *command.Energy {
+	if x != nil {
+		return x.Energy
+	}
+	return nil
+}
+
 func (x *Site) GetClosedUs() int64 {
 	if x != nil {
 		return x.ClosedUs
@@ -2285,6 +2676,296 @@ func (x *Site) GetClosedMessage() string {
 	return ""
 }
 
+func (x *Site) GetRemovedUs() int64 {
+	if x != nil {
+		return x.RemovedUs
+	}
+	return 0
+}
+
+func (x *Site) GetDowntimes() []*command.Downtime {
+	if x != nil {
+		return x.Downtimes
+	}
+	return nil
+}
+
+func (x *Site) GetFailedTests() []string {
+	if x != nil {
+		return x.FailedTests
+	}
+	return nil
+}
+
+func (x *Site) GetDifferingTests() []string {
+	if x != nil {
+		return x.DifferingTests
+	}
+	return nil
+}
+
+func (x *Site) GetTestsRequestedUs() int64 {
+	if x != nil {
+		return x.TestsRequestedUs
+	}
+	return 0
+}
+
+// SiteTest has the last outcome of the tests of a definition at a site, and the run that has none yet.
+type SiteTest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Site          string                 `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	Definition    string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	Last          *TestRun               `protobuf:"bytes,3,opt,name=last,proto3" json:"last,omitempty"` // absent before the first outcome
+	Running       *TestRun               `protobuf:"bytes,4,opt,name=running,proto3" json:"running,omitempty"`
+	DueUs         int64                  `protobuf:"varint,5,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"` // of the next run, if neither code nor policy changes
+	Tried         *TestRun               `protobuf:"bytes,6,opt,name=tried,proto3" json:"tried,omitempty"`               // the newest run that has ended, with or without an outcome; without jobs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteTest) Reset() {
+	*x = SiteTest{}
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteTest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteTest) ProtoMessage() {}
+
+func (x *SiteTest) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
+func (*SiteTest) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *SiteTest) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *SiteTest) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *SiteTest) GetLast() *TestRun {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *SiteTest) GetRunning() *TestRun {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *SiteTest) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
+func (x *SiteTest) GetTried() *TestRun {
+	if x != nil {
+		return x.Tried
+	}
+	return nil
+}
+
+// TestRun is one job for each test of a version.
+type TestRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	Policy        string                 `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
+	Jobs          []string               `protobuf:"bytes,3,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	StartedUs     int64                  `protobuf:"varint,4,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
+	EndedUs       int64                  `protobuf:"varint,5,opt,name=ended_us,json=endedUs,proto3" json:"ended_us,omitempty"`
+	Outcome       string                 `protobuf:"bytes,6,opt,name=outcome,proto3" json:"outcome,omitempty"` // these as in command.EndTests
+	Message       string                 `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
+	Job           string                 `protobuf:"bytes,8,opt,name=job,proto3" json:"job,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestRun) Reset() {
+	*x = TestRun{}
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestRun) ProtoMessage() {}
+
+func (x *TestRun) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
+func (*TestRun) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *TestRun) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *TestRun) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *TestRun) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+func (x *TestRun) GetStartedUs() int64 {
+	if x != nil {
+		return x.StartedUs
+	}
+	return 0
+}
+
+func (x *TestRun) GetEndedUs() int64 {
+	if x != nil {
+		return x.EndedUs
+	}
+	return 0
+}
+
+func (x *TestRun) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *TestRun) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *TestRun) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+// SiteDay counts the attempts that have ended at a site in 24 hours, without those of test jobs.
+type SiteDay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Hour          int64                  `protobuf:"varint,1,opt,name=hour,proto3" json:"hour,omitempty"`            // of the last entries, since 1970
+	Ended         []uint32               `protobuf:"varint,2,rep,packed,name=ended,proto3" json:"ended,omitempty"`   // for each hour, oldest first
+	Failed        []uint32               `protobuf:"varint,3,rep,packed,name=failed,proto3" json:"failed,omitempty"` // those of them that failed because of the site
+	Waits         []uint32               `protobuf:"varint,4,rep,packed,name=waits,proto3" json:"waits,omitempty"`   // seconds from the lease to the start of the code, of the last attempts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteDay) Reset() {
+	*x = SiteDay{}
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteDay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteDay) ProtoMessage() {}
+
+func (x *SiteDay) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
+func (*SiteDay) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SiteDay) GetHour() int64 {
+	if x != nil {
+		return x.Hour
+	}
+	return 0
+}
+
+func (x *SiteDay) GetEnded() []uint32 {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+func (x *SiteDay) GetFailed() []uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
+func (x *SiteDay) GetWaits() []uint32 {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
 // ClosedDefinition is a definition of which no jobs are queued or started, in all versions.
 type ClosedDefinition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2292,13 +2973,14 @@ type ClosedDefinition struct {
 	ClosedUs      int64                  `protobuf:"varint,2,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"` // for users
 	ByOperator    bool                   `protobuf:"varint,4,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
+	Removed       bool                   `protobuf:"varint,300,opt,name=removed,proto3" json:"removed,omitempty"` // so it stays closed; from level 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2992,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[22]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +3005,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{22}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -2354,6 +3036,13 @@ func (x *ClosedDefinition) GetByOperator() bool {
 	return false
 }
 
+func (x *ClosedDefinition) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
 type Content struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Size          int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
@@ -2365,7 +3054,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +3066,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[23]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +3079,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{23}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Content) GetSize() int64 {
@@ -2425,7 +3114,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2437,7 +3126,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2450,7 +3139,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -2479,7 +3168,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +3180,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +3193,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Request) GetHash() []byte {
@@ -2541,7 +3230,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +3242,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +3255,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -2620,7 +3309,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +3321,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +3334,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -2714,7 +3403,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +3415,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +3428,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -2814,16 +3503,18 @@ type User struct {
 	MoreOidcSubjects []string               `protobuf:"bytes,150,rep,name=more_oidc_subjects,json=moreOidcSubjects,proto3" json:"more_oidc_subjects,omitempty"` // at further providers, one for each; only with oidc_subject
 	WebhookUrl       string                 `protobuf:"bytes,60,opt,name=webhook_url,json=webhookUrl,proto3" json:"webhook_url,omitempty"`                      // gets the notices of jobs; empty: none
 	WebhookSalt      []byte                 `protobuf:"bytes,61,opt,name=webhook_salt,json=webhookSalt,proto3" json:"webhook_salt,omitempty"`                   // from which the secret of the webhook is derived
+	Alerts           string                 `protobuf:"bytes,260,opt,name=alerts,proto3" json:"alerts,omitempty"`                                               // mail, webhook: how the user hears of what needs attention; from level 9
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
+	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 9
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +3526,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +3539,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *User) GetName() string {
@@ -2949,6 +3640,13 @@ func (x *User) GetWebhookSalt() []byte {
 	return nil
 }
 
+func (x *User) GetAlerts() string {
+	if x != nil {
+		return x.Alerts
+	}
+	return ""
+}
+
 func (x *User) GetInvitation() *Invitation {
 	if x != nil {
 		return x.Invitation
@@ -2970,6 +3668,13 @@ func (x *User) GetFormer() *command.FormerUser {
 	return nil
 }
 
+func (x *User) GetRemovedUs() int64 {
+	if x != nil {
+		return x.RemovedUs
+	}
+	return 0
+}
+
 // Invitation is a secret with which a user can set a password once.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2981,7 +3686,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3698,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3711,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3033,13 +3738,14 @@ type Group struct {
 	Share            int32                  `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`                                                 // of the federation's cores, relative to other groups; 0: 1
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
+	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 9
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3757,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3770,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Group) GetName() string {
@@ -3123,6 +3829,13 @@ func (x *Group) GetApplicationUsers() int32 {
 	return 0
 }
 
+func (x *Group) GetBudgets() []*Budget {
+	if x != nil {
+		return x.Budgets
+	}
+	return nil
+}
+
 // Token lets its holder act for a user.
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3130,7 +3843,7 @@ type Token struct {
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"` // what it is for
 	Sha256        []byte                 `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"` // all, jobs, read
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"` // all, jobs, read, backup
 	CreatedUs     int64                  `protobuf:"varint,6,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`       // 0: never
 	RevokedUs     int64                  `protobuf:"varint,8,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"`       // 0: not revoked
@@ -3145,7 +3858,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3870,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3883,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Token) GetId() string {
@@ -3276,7 +3989,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3288,7 +4001,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3301,7 +4014,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Session) GetMethod() string {
@@ -3339,7 +4052,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3351,7 +4064,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3364,7 +4077,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -3417,7 +4130,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +4142,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +4155,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -3505,7 +4218,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +4230,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +4243,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -3609,7 +4322,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +4334,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +4347,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -3672,7 +4385,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3684,7 +4397,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3697,7 +4410,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Link) GetId() string {
@@ -3747,7 +4460,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +4472,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +4485,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -3834,7 +4547,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3846,7 +4559,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3859,7 +4572,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Sweep) GetId() string {
@@ -4080,7 +4793,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4805,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4818,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -4163,7 +4876,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4888,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4901,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -4237,7 +4950,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4962,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4975,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -4479,7 +5192,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x8d\x04\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x9f\x05\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -4502,8 +5215,35 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"may_resume\x18\x10 \x01(\bR\tmayResume\x12\x1b\n" +
 	"\tqueued_us\x18\x11 \x01(\x03R\bqueuedUs\x12\x19\n" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
-	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSecondsJ\x04\b\n" +
-	"\x10\v\">\n" +
+	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x127\n" +
+	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
+	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
+	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcomeJ\x04\b\n" +
+	"\x10\v\"\xad\x01\n" +
+	"\n" +
+	"CountedUse\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x19\n" +
+	"\bended_us\x18\x02 \x01(\x03R\aendedUs\x12\x17\n" +
+	"\awall_ms\x18\x03 \x01(\x03R\x06wallMs\x12\x14\n" +
+	"\x05cores\x18\x04 \x01(\x03R\x05cores\x12\x12\n" +
+	"\x04gpus\x18\x05 \x01(\x03R\x04gpus\x12\x15\n" +
+	"\x06cpu_ms\x18\x06 \x01(\x03R\x05cpuMs\x12\x14\n" +
+	"\x05first\x18\a \x01(\bR\x05first\"\x89\x01\n" +
+	"\tYearOfUse\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\x12\x12\n" +
+	"\x04site\x18\x04 \x01(\tR\x04site\x12\x12\n" +
+	"\x04year\x18\x05 \x01(\x05R\x04year\x12\x16\n" +
+	"\x06months\x18\x06 \x03(\x03R\x06months\")\n" +
+	"\fUncountedUse\x12\x19\n" +
+	"\bnext_key\x18\x01 \x01(\fR\anextKey\"|\n" +
+	"\x06Budget\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x05R\x05after\x12\x16\n" +
+	"\x06before\x18\x03 \x01(\x05R\x06before\x12\x17\n" +
+	"\acore_ms\x18\x04 \x01(\x03R\x06coreMs\x12\x17\n" +
+	"\aused_up\x18\x05 \x01(\bR\x06usedUp\">\n" +
 	"\fManifestPart\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xd7\x01\n" +
 	"\aResults\x12\x14\n" +
@@ -4550,7 +5290,11 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04JOBS\x10\x00\x12\t\n" +
 	"\x05STOPS\x10\x01\x12\r\n" +
 	"\tCONVERTED\x10\x02\x12\f\n" +
-	"\bFINISHED\x10\x03\"\xaa\x03\n" +
+	"\bFINISHED\x10\x03\"J\n" +
+	"\n" +
+	"LastBackup\x12\x17\n" +
+	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xb9\x05\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -4567,15 +5311,47 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rlast_fragment\x18\n" +
 	" \x01(\x04R\flastFragment\x12\x1f\n" +
 	"\vformer_keys\x18\v \x03(\fR\n" +
-	"formerKeys\x12\x1b\n" +
+	"formerKeys\x123\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\x1b\n" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
-	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\"~\n" +
+	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
+	"\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12;\n" +
+	"\tdowntimes\x18\x98\x02 \x03(\v2\x1c.consort.command.v1.DowntimeR\tdowntimes\x12\"\n" +
+	"\ffailed_tests\x18\x99\x02 \x03(\tR\vfailedTests\x12(\n" +
+	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
+	"\x12tests_requested_us\x18\x9b\x02 \x01(\x03R\x10testsRequestedUs\"\xea\x01\n" +
+	"\bSiteTest\x12\x12\n" +
+	"\x04site\x18\x01 \x01(\tR\x04site\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12-\n" +
+	"\x04last\x18\x03 \x01(\v2\x19.consort.state.v1.TestRunR\x04last\x123\n" +
+	"\arunning\x18\x04 \x01(\v2\x19.consort.state.v1.TestRunR\arunning\x12\x15\n" +
+	"\x06due_us\x18\x05 \x01(\x03R\x05dueUs\x12/\n" +
+	"\x05tried\x18\x06 \x01(\v2\x19.consort.state.v1.TestRunR\x05tried\"\xcf\x01\n" +
+	"\aTestRun\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
+	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x12\n" +
+	"\x04jobs\x18\x03 \x03(\tR\x04jobs\x12\x1d\n" +
+	"\n" +
+	"started_us\x18\x04 \x01(\x03R\tstartedUs\x12\x19\n" +
+	"\bended_us\x18\x05 \x01(\x03R\aendedUs\x12\x18\n" +
+	"\aoutcome\x18\x06 \x01(\tR\aoutcome\x12\x18\n" +
+	"\amessage\x18\a \x01(\tR\amessage\x12\x10\n" +
+	"\x03job\x18\b \x01(\tR\x03job\"a\n" +
+	"\aSiteDay\x12\x12\n" +
+	"\x04hour\x18\x01 \x01(\x03R\x04hour\x12\x14\n" +
+	"\x05ended\x18\x02 \x03(\rR\x05ended\x12\x16\n" +
+	"\x06failed\x18\x03 \x03(\rR\x06failed\x12\x14\n" +
+	"\x05waits\x18\x04 \x03(\rR\x05waits\"\x99\x01\n" +
 	"\x10ClosedDefinition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tclosed_us\x18\x02 \x01(\x03R\bclosedUs\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1f\n" +
 	"\vby_operator\x18\x04 \x01(\bR\n" +
-	"byOperator\"U\n" +
+	"byOperator\x12\x19\n" +
+	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"U\n" +
 	"\aContent\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\rzero_since_us\x18\x02 \x01(\x03R\vzeroSinceUs\x12\x12\n" +
@@ -4617,7 +5393,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xc3\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfc\x04\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -4635,17 +5411,20 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x12more_oidc_subjects\x18\x96\x01 \x03(\tR\x10moreOidcSubjects\x12\x1f\n" +
 	"\vwebhook_url\x18< \x01(\tR\n" +
 	"webhookUrl\x12!\n" +
-	"\fwebhook_salt\x18= \x01(\fR\vwebhookSalt\x12<\n" +
+	"\fwebhook_salt\x18= \x01(\fR\vwebhookSalt\x12\x17\n" +
+	"\x06alerts\x18\x84\x02 \x01(\tR\x06alerts\x12<\n" +
 	"\n" +
 	"invitation\x18\f \x01(\v2\x1c.consort.state.v1.InvitationR\n" +
 	"invitation\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\x127\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\"C\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x1e\n" +
+	"\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xef\x01\n" +
+	"expires_us\x18\x02 \x01(\x03R\texpiresUs\"\xa4\x02\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x19\n" +
@@ -4655,7 +5434,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"created_us\x18\x04 \x01(\x03R\tcreatedUs\x12\x14\n" +
 	"\x05share\x18\x06 \x01(\x05R\x05share\x12!\n" +
 	"\vapplication\x18\xc8\x01 \x01(\bR\vapplication\x12,\n" +
-	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\"\xf6\x02\n" +
+	"\x11application_users\x18\xc9\x01 \x01(\x05R\x10applicationUsers\x123\n" +
+	"\abudgets\x18\xf0\x01 \x03(\v2\x18.consort.state.v1.BudgetR\abudgets\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -4798,7 +5578,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -4816,102 +5596,120 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*GatheredPart)(nil),                    // 13: consort.state.v1.GatheredPart
 	(*External)(nil),                        // 14: consort.state.v1.External
 	(*Attempt)(nil),                         // 15: consort.state.v1.Attempt
-	(*ManifestPart)(nil),                    // 16: consort.state.v1.ManifestPart
-	(*Results)(nil),                         // 17: consort.state.v1.Results
-	(*Definition)(nil),                      // 18: consort.state.v1.Definition
-	(*DefinitionName)(nil),                  // 19: consort.state.v1.DefinitionName
-	(*DraftUse)(nil),                        // 20: consort.state.v1.DraftUse
-	(*OwnedInput)(nil),                      // 21: consort.state.v1.OwnedInput
-	(*Migration)(nil),                       // 22: consort.state.v1.Migration
-	(*Site)(nil),                            // 23: consort.state.v1.Site
-	(*ClosedDefinition)(nil),                // 24: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 25: consort.state.v1.Content
-	(*Folder)(nil),                          // 26: consort.state.v1.Folder
-	(*Request)(nil),                         // 27: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 28: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 29: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 30: consort.state.v1.Retraction
-	(*User)(nil),                            // 31: consort.state.v1.User
-	(*Invitation)(nil),                      // 32: consort.state.v1.Invitation
-	(*Group)(nil),                           // 33: consort.state.v1.Group
-	(*Token)(nil),                           // 34: consort.state.v1.Token
-	(*Session)(nil),                         // 35: consort.state.v1.Session
-	(*Access)(nil),                          // 36: consort.state.v1.Access
-	(*Usage)(nil),                           // 37: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 38: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 39: consort.state.v1.Sharing
-	(*Link)(nil),                            // 40: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 41: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 42: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 43: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 44: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 45: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 46: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 47: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 48: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 49: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 50: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 51: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 52: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 53: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 54: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 55: consort.command.v1.Facts
-	(*command.File)(nil),                    // 56: consort.command.v1.File
-	(*command.Output)(nil),                  // 57: consort.command.v1.Output
-	(*command.Value)(nil),                   // 58: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 59: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 60: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Result)(nil),                  // 61: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 62: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 63: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 64: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 65: consort.command.v1.ShareJob
+	(*CountedUse)(nil),                      // 16: consort.state.v1.CountedUse
+	(*YearOfUse)(nil),                       // 17: consort.state.v1.YearOfUse
+	(*UncountedUse)(nil),                    // 18: consort.state.v1.UncountedUse
+	(*Budget)(nil),                          // 19: consort.state.v1.Budget
+	(*ManifestPart)(nil),                    // 20: consort.state.v1.ManifestPart
+	(*Results)(nil),                         // 21: consort.state.v1.Results
+	(*Definition)(nil),                      // 22: consort.state.v1.Definition
+	(*DefinitionName)(nil),                  // 23: consort.state.v1.DefinitionName
+	(*DraftUse)(nil),                        // 24: consort.state.v1.DraftUse
+	(*OwnedInput)(nil),                      // 25: consort.state.v1.OwnedInput
+	(*Migration)(nil),                       // 26: consort.state.v1.Migration
+	(*LastBackup)(nil),                      // 27: consort.state.v1.LastBackup
+	(*Site)(nil),                            // 28: consort.state.v1.Site
+	(*SiteTest)(nil),                        // 29: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 30: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 31: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 32: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 33: consort.state.v1.Content
+	(*Folder)(nil),                          // 34: consort.state.v1.Folder
+	(*Request)(nil),                         // 35: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 36: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 37: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 38: consort.state.v1.Retraction
+	(*User)(nil),                            // 39: consort.state.v1.User
+	(*Invitation)(nil),                      // 40: consort.state.v1.Invitation
+	(*Group)(nil),                           // 41: consort.state.v1.Group
+	(*Token)(nil),                           // 42: consort.state.v1.Token
+	(*Session)(nil),                         // 43: consort.state.v1.Session
+	(*Access)(nil),                          // 44: consort.state.v1.Access
+	(*Usage)(nil),                           // 45: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 46: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 47: consort.state.v1.Sharing
+	(*Link)(nil),                            // 48: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 49: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 50: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 51: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 52: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 53: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 54: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 55: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 56: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 57: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 58: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 59: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 60: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 61: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 62: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 63: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 64: consort.command.v1.Energy
+	(*command.File)(nil),                    // 65: consort.command.v1.File
+	(*command.Output)(nil),                  // 66: consort.command.v1.Output
+	(*command.Value)(nil),                   // 67: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 68: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 69: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 70: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 71: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 72: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 73: consort.command.v1.FormerUser
+	(command.SetAccess_Kind)(0),             // 74: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 75: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	46, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	47, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	54, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	55, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	48, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	56, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	39, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	47, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	49, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	50, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	49, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	51, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	52, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	57, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	58, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	57, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	59, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	60, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	53, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	49, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	54, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	49, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	55, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	56, // 18: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	57, // 19: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	58, // 20: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	59, // 21: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	50, // 22: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	60, // 23: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 24: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	61, // 25: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	62, // 26: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 27: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	30, // 28: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	32, // 29: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	63, // 30: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	35, // 31: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	64, // 32: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	40, // 33: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	56, // 34: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	43, // 35: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	44, // 36: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	39, // 37: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	65, // 38: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	61, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	57, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	62, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	57, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	63, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	64, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	65, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	66, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	67, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	68, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	58, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	69, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	64, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	70, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	30, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	30, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	30, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	71, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	72, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 34: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	38, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	40, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	73, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	19, // 38: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	43, // 39: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	74, // 40: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	48, // 41: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	65, // 42: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	51, // 43: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	52, // 44: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	47, // 45: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	75, // 46: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -4919,14 +5717,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[40].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   44,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

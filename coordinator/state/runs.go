@@ -8,7 +8,7 @@ func HasCompleted(j *Job) bool { return j.ResultsEpoch > 0 && !j.Incomplete }
 // isRun reports whether a job counts as a run of its code: it has ended, and neither its user ended it nor does it have
 // the results of another job or system.
 func isRun(j *Job) bool {
-	return isFinal(j) && j.ReusedFrom == "" && !j.RanElsewhere() && (HasCompleted(j) || hasFailed(j))
+	return isFinal(j) && j.ReusedFrom == "" && !j.RanElsewhere() && !j.IsTest() && (HasCompleted(j) || hasFailed(j))
 }
 
 // hasFailed reports whether a job that has ended failed or reached its run limit. It may be archived. A job that was

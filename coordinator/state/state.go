@@ -60,6 +60,7 @@ const (
 	AccountEvent // a user, group, token or access rule
 	FileEvent    // a stored file has a new reference
 	SweepEvent   // a sweep or one of its rows
+	AttemptEvent // an attempt has ended
 )
 
 // Event reports that a record changed. It is published when the change can be read.
@@ -67,12 +68,14 @@ type Event struct {
 	Kind       EventKind
 	Job        string // JobEvent; SweepEvent: the id of the sweep
 	Owner      string // JobEvent, SweepEvent
-	Definition string // JobEvent, DefinitionEvent
+	Definition string // JobEvent, DefinitionEvent, AttemptEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt
 	File       string // FileEvent: its SHA-256
 	Phase      string // JobEvent
 	Version    uint64 // JobEvent
 	Chained    bool   // JobEvent: the job waits, or has waited, for other jobs
+
+	Attempt *Attempt // AttemptEvent; must not be changed or kept
 }
 
 // Config configures a Store.
@@ -112,6 +115,7 @@ type Store struct {
 	replaced sync.WaitGroup // databases replaced by a restore that still have readers
 
 	definitionsVersion atomic.Uint64 // see DefinitionsVersion
+	sitesVersion       atomic.Uint64 // see SitesVersion
 	accounts           *Accounts     // has its own lock
 }
 
@@ -178,12 +182,16 @@ func (s *Store) switchTo(db *database, c cache) {
 		s.current, s.cache = db, c
 		s.accounts.replace(c.loaded)
 		s.definitionsVersion.Add(1)
+		s.sitesVersion.Add(1)
 	})
 }
 
 // DefinitionsVersion returns a number that changes whenever definitions may have changed. A caller that reads the
 // number first and definitions after it may cache the definitions until the number changes.
 func (s *Store) DefinitionsVersion() uint64 { return s.definitionsVersion.Load() }
+
+// SitesVersion is DefinitionsVersion for the records of sites.
+func (s *Store) SitesVersion() uint64 { return s.sitesVersion.Load() }
 
 // Close waits for running queries and snapshots, and closes the store. On a full disk, its files stay open until the
 // process ends: Badger would write its memory table, which the next start can do as well.

@@ -48,6 +48,9 @@ func (s *Store) View(fn func(*View) error) error {
 // Applied returns the index of the last entry that this view contains.
 func (v *View) Applied() uint64 { return v.meta.AppliedIndex }
 
+// Level returns the feature level of the cluster.
+func (v *View) Level() uint32 { return levelOf(v.meta) }
+
 // LastTimeUs returns the time of the last command that this view contains, in microseconds.
 func (v *View) LastTimeUs() int64 { return v.meta.LastTimeUs }
 
@@ -251,9 +254,6 @@ func (v *View) SiteFragments(site string, from uint64, limit int) ([]SiteFragmen
 	})
 	return found, err
 }
-
-// Sites returns all sites by name, including revoked ones.
-func (v *View) Sites() ([]*Site, error) { return readAll[Site](v, newKey(tagSite)) }
 
 // Request returns the request for which a principal used an idempotency key, with its result.
 func (v *View) Request(principal, key string) (*Request, error) {

@@ -48,6 +48,7 @@ var sections = []section{
 	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
 	{"copies", "upload of outputs with three nodes, compared with one", measureCopies},
 	{"prov", "lineage queries with two million files", measureProvenance},
+	{"reports", "pages of operators with a million jobs and 2,000 sites, and the cost of the sums", measureReports},
 	{"opus", "import of 100,000 jobs of OPUS, compared with 10,000", measureOpus},
 	{"idle", "memory of an idle agent, and how fast waiting clients are answered", measureIdle},
 }

@@ -21,13 +21,15 @@ async function makeJobs() {
   const pages = {
     "codes": "/", "form": "/codes/periodogram", "form with an error": "/codes/periodogram?oversampling=200",
     "form, again": `/codes/periodogram?from=${completed.id}&max_period=50`,
-    "account": "/account", "jobs": "/jobs", "no job": "/jobs?search=nothing",
+    "account": "/account", "usage": "/usage?by=site", "jobs": "/jobs", "no job": "/jobs?search=nothing",
     "confirm": `/jobs/confirm?do=delete&job=${completed.id}&job=${failed.id}`,
     "completed": completed.path, "failed": failed.path, "running": running.path, "waiting": waiting.path,
-    "filters": "/jobs?param=fail=true", "publish": "/publish", "version": "/publish/probe",
+    "filters": "/jobs?param=fail=true", "publish": "/publish", "admin": "/admin", "version": "/publish/probe",
     "sweep": `/sweeps/${sweep.id}`, "retry": `/sweeps/${sweep.id}/retry`,
     "form of a sweep": `/codes/periodogram?from=${sweep.id}&min_period.vary=on&min_period.list=2,3&form.name=next`,
     "not found": "/nothing", "help": "/help/users/sweeps", "programs": "/programs",
+    "sites": "/sites",
+    "users": "/admin/users", "group": "/admin/groups/users", "code of an operator": "/admin/codes/probe", "audit": "/admin/audit",
   };
   return { pages, end: () => Promise.all([running, waiting].map(abort)) };
 }

@@ -72,6 +72,13 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 		return files, nil
 	}
 
+	for _, name := range []string{"prometheus-rules.yml", "grafana-dashboard.json"} {
+		data, err := os.ReadFile("packaging/" + name)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, plain("share/consort/monitoring/"+name, data))
+	}
 	manual, err := readManual()
 	return slices.Concat(files, r.offeredFiles(p), below("share/doc/consort/manual", manual)), err
 }

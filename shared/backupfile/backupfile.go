@@ -7,17 +7,25 @@
 //	summary.json       Summary
 //	SHA256             of all bytes before its content
 //
+// A backup of FormatListed has the entries list/1, 2, … in place of the files. Each of their lines is "SHA-256 SIZE".
+// Package backupstore keeps the files of such backups, and gets them in archives of this format without a state.
+//
 // An empty entry "wait" can be anywhere. It keeps a connection open while the next file is fetched.
 package backupfile
 
 import "time"
 
+// Formats of a backup. A program that knows only the first must not restore the second without its files.
 const (
-	format = 1
+	FormatWhole  = 1
+	FormatListed = 2
+)
 
+const (
 	headerEntry  = "backup.json"
 	statePrefix  = "state/"
 	filePrefix   = "files/"
+	listPrefix   = "list/"
 	waitEntry    = "wait"
 	summaryEntry = "summary.json"
 	sumEntry     = "SHA256"
@@ -25,7 +33,7 @@ const (
 
 // Header is the first entry of a backup.
 type Header struct {
-	Format  int               `json:"format"`
+	Format  int               `json:"format"`  // default: FormatWhole
 	Version string            `json:"version"` // of the coordinator
 	Cluster string            `json:"cluster"`
 	Time    time.Time         `json:"time"`

@@ -39,9 +39,9 @@ func NewReader(from io.Reader) (*Reader, error) {
 	switch {
 	case errors.Is(err, ErrDamaged) && r.Header.Format == 0:
 		return nil, errNoBackup
-	case err == nil && r.Header.Format != format:
-		return nil, fmt.Errorf("the backup has format %d, and this program reads only %d; use consort %.100q",
-			r.Header.Format, format, r.Header.Version)
+	case err == nil && r.Header.Format != FormatWhole && r.Header.Format != FormatListed:
+		return nil, fmt.Errorf("the backup has format %d, and this program reads only up to %d; use consort %.100q",
+			r.Header.Format, FormatListed, r.Header.Version)
 	}
 	return r, err
 }
@@ -74,10 +74,21 @@ func (r stateReader) Read(p []byte) (int, error) {
 }
 
 // Files calls save for each stored file. Then it checks the checksum of the whole backup.
-func (r *Reader) Files(save func(sum string, size int64, content io.Reader) error) (s Summary, err error) {
+func (r *Reader) Files(save func(sum string, size int64, content io.Reader) error) (Summary, error) {
+	return r.readRest(save, func(File) error { return errors.New("the backup only lists its files") })
+}
+
+// ListedFiles is Files for a backup of FormatListed.
+func (r *Reader) ListedFiles(use func(File) error) (Summary, error) {
+	return r.readRest(func(string, int64, io.Reader) error { return fmt.Errorf("%w: it has a file", ErrDamaged) }, use)
+}
+
+func (r *Reader) readRest(save func(string, int64, io.Reader) error, listed func(File) error) (s Summary, err error) {
 	for err == nil && r.entry.Name != summaryEntry {
 		if sum, isFile := strings.CutPrefix(r.entry.Name, filePrefix); isFile {
 			err = classify(save(sum, r.entry.Size, r.archive))
+		} else if strings.HasPrefix(r.entry.Name, listPrefix) {
+			err = classify(ReadList(r.archive, listed))
 		}
 		if err == nil {
 			err = r.next()

@@ -64,6 +64,7 @@ type Definition struct {
 	Run         Run           `toml:"-" json:"run"`
 	Outputs     []Output      `toml:"output" json:"outputs"`
 	Opus        *Opus         `toml:"opus" json:"opus,omitempty"`
+	Tests       []Test        `toml:"-" json:"tests,omitempty"`
 
 	// FilePatterns are the entries of "files" that are folders or patterns.
 	FilePatterns []string `toml:"-" json:"file_patterns,omitempty"`

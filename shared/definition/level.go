@@ -21,13 +21,18 @@ const (
 	LevelNetwork = 5
 	// LevelImports adds what imported codes need; see needsImports.
 	LevelImports = 6
+	// LevelTests adds [[test]].
+	LevelTests = 7
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelImports
+	KnownLevel = LevelTests
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.Tests != nil {
+		return LevelTests
+	}
 	if d.needsImports() {
 		return LevelImports
 	}

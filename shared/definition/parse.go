@@ -23,6 +23,7 @@ type document struct {
 	Parameter []parameterTOML `toml:"parameter"`
 	Input     []inputTOML     `toml:"input"`
 	Run       runTOML         `toml:"run"`
+	Test      []testTOML      `toml:"test"`
 }
 
 type resourcesTOML struct {
@@ -100,6 +101,7 @@ func parse(file string, text []byte, files fileSource) (*Definition, *lint, erro
 	}
 	l.expandFiles(d, files)
 	l.checkDefinition(d)
+	l.addTests(d, doc.Test)
 	return d, l, nil
 }
 

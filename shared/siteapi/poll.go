@@ -31,6 +31,8 @@ type Enrolment struct {
 type SFTP struct {
 	Address string `json:"address"` // host:port
 	HostKey string `json:"hostKey"` // in the form of authorized_keys: "ssh-ed25519 AAAA…"
+	// HostKeyChanges lead from earlier host keys to this one; see FollowHostKey. Only the first server of a list has them.
+	HostKeyChanges string `json:"hostKeyChanges,omitempty"`
 }
 
 // PollRequest is the complete state of a site: what it offers, and which attempts it has.
@@ -57,12 +59,19 @@ type PollRequest struct {
 	Unprotected string `json:"unprotected,omitempty"`
 	// Software has the versions that the site's policy declares, by the names that definitions use.
 	Software map[string]string `json:"software,omitempty"`
+	// Energy has the factors of the site's policy. Without them, the energy of its jobs is unknown.
+	Energy *Energy `json:"energy,omitempty"`
 	// Images says where the software of the site's policy is. A site without containers leaves it out.
 	Images Images `json:"images,omitempty"`
+	// Tests is set if the site runs test jobs. It changes with the site's policy.
+	Tests string `json:"tests,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait
 }
+
+// TestOwner is the owner of test jobs. No user can have this name.
+const TestOwner = "consort:test"
 
 // Capabilities are what one attempt may use in addition to cores and memory. The site does not have what is left out.
 type Capabilities struct {

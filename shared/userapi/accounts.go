@@ -22,6 +22,7 @@ type User struct {
 	MaxJobs  int64     `json:"maxJobs,omitempty"`  // that wait or run; 0: the limit of its groups; -1: no limit
 	MaxBytes int64     `json:"maxBytes,omitempty"` // of inputs and results; as MaxJobs
 	Created  time.Time `json:"created,omitzero"`
+	Removed  time.Time `json:"removed,omitzero"` // lists do not have such users
 }
 
 // NoLimit is a value of MaxJobs and MaxBytes.
@@ -99,7 +100,7 @@ type Token struct {
 	ID      string    `json:"id"`
 	User    string    `json:"user"`
 	Name    string    `json:"name,omitempty"`
-	Scope   string    `json:"scope"` // all, jobs, read
+	Scope   string    `json:"scope"` // all, jobs, read, backup
 	State   string    `json:"state"` // valid, expired, revoked
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`

@@ -17,7 +17,9 @@ type Cluster struct {
 	Level    uint32   `json:"level"`  // feature level
 	Nodes    []Node   `json:"nodes"`
 	Files    *Files   `json:"files" jsonschema:"nullable"` // null while they are counted for the first time
-	Problems []string `json:"problems"`                    // what the operator should know, in sentences
+	Problems []string `json:"problems"`                    // of nodes and files, in sentences
+	// Attention has these problems and those of sites, backups, certificates and mail, the worst first.
+	Attention []Attention `json:"attention"`
 }
 
 // Node is a member of the cluster. If it does not answer, the values are those of its last answer.

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"consort/shared/filelock"
 )
 
 var (
@@ -297,4 +299,13 @@ func safeElement(e string) string {
 		e = e[:len(e)-n]
 	}
 	return e
+}
+
+// lock keeps other processes from writing the same file. A disk without locks does no harm: two downloads write the same
+// bytes.
+func lock(f *os.File) error {
+	if !filelock.Try(f) {
+		return ErrLocked
+	}
+	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"consort/shared/filelist"
 )
 
-// FileHashes is the body of POST /api/v1/imports/files/check, and its answer: the files that the server lacks.
+// FileHashes names stored files. The answer to POST /api/v1/imports/files/check has those that the server lacks.
 type FileHashes struct {
 	SHA256 []string `json:"sha256"`
 }

@@ -237,6 +237,8 @@ type Site struct {
 	BlockedRules []string `json:"blockedRules,omitempty"`
 	// Unprotected is what jobs can do with the site's key and policy; not for ordinary users.
 	Unprotected string `json:"unprotected,omitempty"`
+	// Downtimes are planned or have begun, the next one first.
+	Downtimes []Downtime `json:"downtimes,omitempty"`
 }
 
 // SiteList is the response to GET /api/v1/sites.

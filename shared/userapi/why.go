@@ -34,8 +34,10 @@ type SiteAnswers struct {
 	Sites  []SiteAnswer `json:"sites"`
 	Advice []string     `json:"advice,omitempty"` // sentences: which changes of the job make more sites accept it
 
-	// Warnings are about values that are accepted although they look wrong. Only the answer to a Trial has them.
+	// Warnings are about values that look wrong, and about budgets. Only the answer to a Trial has them.
 	Warnings []string `json:"warnings,omitempty"`
+	// Budgets are those against which the job would count. Only the answer to a Trial has them.
+	Budgets []Budget `json:"budgets,omitempty"`
 }
 
 // SiteAnswer is whether a site accepts a job, and why not.

@@ -4,48 +4,138 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
-	"consort/shared/atomicfile"
 	"consort/shared/backupfile"
+	"consort/shared/backupstore"
 	"consort/shared/userapi"
 )
 
-func (a *App) clusterBackupCommand() *cobra.Command {
-	return command("backup FILE", "Save state, keys and all files",
-		`Save everything that "consort cluster restore" needs in a new file. The cluster continues to work meanwhile. FILE
-appears only when it is complete and checked. Keep it secret: it has the data of all users.
-
-If stored files cannot be read on any node, the backup is saved without them, and the command fails.`,
-		"  consort cluster backup consort.backup", argumentCount(1, 1),
-		operate(a, saveBackup, func(s backupfile.Summary) error {
-			a.notify("Saved cluster %s as it was at %s UTC, with %d files (%s).",
-				safeLine(s.Cluster), timeText(s.Time), s.Files, bytesText(s.Bytes))
-			return nil
-		}))
+type backupFlags struct {
+	incremental bool
+	keep        int
+	recipients  backupstore.Recipients
 }
 
-func saveBackup(c *userapi.Client, ctx context.Context, path string) (s backupfile.Summary, err error) {
-	if path == "-" {
-		return s, errors.New("a backup cannot go to the standard output; give the name of a file")
+func (a *App) clusterBackupCommand() *cobra.Command {
+	var f backupFlags
+	var keys []string
+	save := func(c *userapi.Client, ctx context.Context, path string) (backupstore.Saved, error) {
+		return a.saveBackup(ctx, c, path, f)
 	}
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) { // an older backup may have a file that is lost now
-		return s, fmt.Errorf("%s exists, or cannot be created; choose another name", path)
-	}
-	err = atomicfile.WriteWith(path, 0o600, func(w io.Writer) (err error) {
-		s, err = c.Backup(ctx, w)
-		return err
-	})
+	cmd := command("backup PATH", "Save state, keys and all files",
+		`Save everything that "consort cluster restore" needs. The cluster continues to work meanwhile. A backup appears
+only when it is complete and checked. Keep it secret, or encrypt it: it has the data of all users. The command needs
+the token of an operator, for which the scope backup is enough.
+
+PATH is a new file. With --incremental it is a folder for many backups, and only the files that it lacks are copied.
+
+If stored files cannot be read on any node, the backup is saved without them, and the command fails.`,
+		`  consort cluster backup consort.backup
+  consort cluster backup /backups/consort --incremental --keep 30 --encrypt-to "$(age-keygen -y backup.key)"`,
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
+			if cmd.Flags().Changed("keep") && (f.keep < 1 || !f.incremental) {
+				return usageError(cmd, "--keep must be 1 or more, and needs --incremental")
+			}
+			if f.recipients, err = backupstore.ParseRecipients(keys); err != nil {
+				return usageError(cmd, "--encrypt-to: %v", err)
+			}
+			return operate(a, save, func(s backupstore.Saved) error {
+				a.notify("Saved %s.", backupText(s.Summary))
+				if f.incremental {
+					a.notify("It is %s. New files: %d (%s). Older backups that were deleted: %d.", s.Path, s.NewFiles,
+						bytesText(s.NewBytes), s.Deleted)
+				}
+				return nil
+			})(cmd, args)
+		})
+	cmd.Flags().BoolVar(&f.incremental, "incremental", false, "PATH is a folder whose backups share their files")
+	cmd.Flags().IntVar(&f.keep, "keep", 0, "keep this `number` of backups in the folder, and delete older ones (default: all)")
+	cmd.Flags().StringArrayVar(&keys, "encrypt-to", nil, "encrypt for this public `key` of age (repeatable)")
+	return cmd
+}
+
+func backupText(s backupfile.Summary) string {
+	return fmt.Sprintf("cluster %s as it was at %s UTC, with %d files (%s)",
+		safeLine(s.Cluster), timeText(s.Time), s.Files, bytesText(s.Bytes))
+}
+
+func (a *App) saveBackup(ctx context.Context, c *userapi.Client, path string, f backupFlags) (s backupstore.Saved, err error) {
 	switch {
-	case errors.Is(err, backupfile.ErrDamaged):
+	case path == "-":
+		return s, errors.New("a backup cannot go to the standard output; give the name of a file")
+	case f.incremental:
+		progress := a.newMeter()
+		defer progress.clear()
+		s, err = backupstore.Incremental{Folder: path, Recipients: f.recipients, Keep: f.keep,
+			Progress: func(done, total int64) { progress.show("new files: " + bytesText(done) + " of " + bytesText(total)) },
+		}.Save(ctx, c)
+	default:
+		s.Summary, err = backupstore.SaveFile(ctx, c, path, f.recipients)
+		s.Path, s.NewFiles, s.NewBytes = path, s.Files, s.Bytes
+	}
+	switch {
+	case f.incremental && userapi.IsNotFound(err):
+		return s, fmt.Errorf("%s cannot make incremental backups; upgrade it first: %w", c.Server(), err)
+	case errors.Is(err, backupfile.ErrDamaged) && (s.Path == "" || !f.incremental):
 		return s, fmt.Errorf("%w; nothing was saved; see the log of the coordinator, and run the command again", err)
 	case err == nil && s.Missing > 0:
 		return s, fmt.Errorf("%s is saved, but without %d files that no node could read; "+
-			"the log of the coordinator names them; keep your older backups", path, s.Missing)
+			"the log of the coordinator names them; keep your older backups", s.Path, s.Missing)
 	}
 	return s, err
+}
+
+// AddIdentityFlag adds the flag that OpenBackup reads.
+func AddIdentityFlag(cmd *cobra.Command) {
+	cmd.Flags().String("identity", "", "`file` of age-keygen with the secret key of an encrypted backup")
+}
+
+// OpenBackup opens a saved backup.
+func OpenBackup(cmd *cobra.Command, path string) (*backupstore.Backup, error) {
+	keys, err := backupstore.ReadIdentities(cmd.Flag("identity").Value.String())
+	if err != nil {
+		return nil, err
+	}
+	return backupstore.Open(path, keys)
+}
+
+func (a *App) clusterCheckBackupCommand() *cobra.Command {
+	cmd := command("check-backup BACKUP", "Check a backup without restoring it",
+		`Read a whole backup, or the newest one in a folder, and compare all its bytes with their checksums. The command
+needs no server, and changes nothing. It fails if the backup is damaged, or lacks files.`,
+		"  consort cluster check-backup consort.backup\n  consort cluster check-backup /backups/consort --identity backup.key",
+		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
+			backup, err := OpenBackup(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			defer backup.Close()
+			return a.checkBackup(cmd.Context(), backup)
+		})
+	AddIdentityFlag(cmd)
+	return cmd
+}
+
+func (a *App) checkBackup(ctx context.Context, backup *backupstore.Backup) error {
+	damaged := 0
+	s, err := backup.Check(ctx, func(err error) {
+		damaged++
+		fmt.Fprintln(a.Err, safeLine(err.Error()))
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", backup.Path, err)
+	case damaged > 0:
+		return fmt.Errorf("%d files of %s are damaged or lost; delete the damaged ones, and the next backup copies "+
+			"again those that the cluster still has", damaged, backup.Path)
+	case s.Missing > 0:
+		return fmt.Errorf("%s is intact, but was saved without %d files that no node could read, or that were deleted "+
+			"while it was made", backup.Path, s.Missing)
+	case a.output == jsonFormat:
+		return a.printJSON(s)
+	}
+	a.notify("%s is intact: %s.", backup.Path, backupText(s))
+	return nil
 }

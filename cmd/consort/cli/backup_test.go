@@ -29,7 +29,7 @@ func TestFailedBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = saveBackup(client, t.Context(), filepath.Join(dir, "backup"))
+		_, err = new(App).saveBackup(t.Context(), client, filepath.Join(dir, "backup"), backupFlags{})
 		if left, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), c.want) || len(left) != c.files {
 			t.Errorf("%v, with the files %v; want %q", err, left, c.want)
 		}

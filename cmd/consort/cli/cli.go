@@ -118,7 +118,7 @@ Environment variables, used where the flag is not given:
 		&cobra.Group{ID: GroupServe, Title: "Run a server:"},
 	)
 	for _, cmd := range []*cobra.Command{a.jobCommand(), a.sweepCommand(), a.definitionCommand(), a.siteCommand(),
-		a.provCommand(), a.usageCommand(), a.examplesCommand()} {
+		a.provCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
 		cmd.GroupID = GroupUse
 		root.AddCommand(cmd)
 	}
@@ -129,7 +129,7 @@ Environment variables, used where the flag is not given:
 	}
 	opus := commandGroup("opus", "Switch from OPUS", "Move an installation of OPUS to this federation.", a.opusImportCommand())
 	opus.GroupID = GroupServe
-	root.AddCommand(a.clusterCommand(), opus, a.versionCommand())
+	root.AddCommand(a.clusterCommand(), a.announcementCommand(), opus, a.versionCommand())
 	return root
 }
 

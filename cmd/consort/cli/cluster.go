@@ -19,8 +19,9 @@ func (a *App) clusterCommand() *cobra.Command {
 	cmd := commandGroup("cluster", "Add, check and remove coordinators",
 		`A cluster has one, three or five coordinators, called nodes. It works while most of them run. Most commands need the
 token of an operator, and can use any node as the server. The procedures begin in docs/operators/cluster.md.`,
-		a.clusterStatusCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(), a.clusterTransferCommand(),
-		a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand())
+		a.clusterStatusCommand(), a.clusterAttentionCommand(), a.clusterInviteCommand(), a.clusterRemoveCommand(),
+		a.clusterTransferCommand(), a.clusterUpgradeCommand(), a.clusterVerifyCommand(), a.clusterBackupCommand(),
+		a.clusterCheckBackupCommand())
 	cmd.GroupID = GroupServe
 	return cmd
 }
@@ -74,8 +75,11 @@ func (a *App) printCluster(status *userapi.Cluster) error {
 	}
 	text := fmt.Sprintf("\nCluster %s at feature level %d, as node %s sees it.\n", status.ID, status.Level, status.SeenBy)
 	text += filesText(status.Files)
-	for _, problem := range status.Problems {
-		text += "Attention: " + problem + "\n"
+	text += attentionText(status.Attention)
+	if status.Attention == nil { // an older server
+		for _, problem := range status.Problems {
+			text += "Attention: " + problem + "\n"
+		}
 	}
 	if _, err := fmt.Fprint(a.Out, safeText(text)); err != nil || status.Files == nil {
 		return err

@@ -24,7 +24,7 @@ func (a *App) definitionCommand() *cobra.Command {
 		a.definitionCloseCommand(), a.definitionOpenCommand(), a.definitionAdviceCommand(),
 		a.initCommand(), a.tryCommand(), a.publishCommand(), a.definitionDiffCommand(), a.deprecateCommand(),
 		a.withdrawCommand(), a.definitionRemoveCommand(), a.definitionGrantCommand(), a.freeAliasCommand(),
-		a.importCommand(), a.exportCommand())
+		a.importCommand(), a.exportCommand(), a.removalCommand("definition", "old-fit"))
 	cmd.Aliases = []string{"definitions", "def"}
 	return cmd
 }

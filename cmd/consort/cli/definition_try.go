@@ -26,6 +26,7 @@ import (
 type tryFlags struct {
 	parameters, inputs []string
 	dir, policy        string
+	test               bool
 }
 
 func (a *App) tryCommand() *cobra.Command {
@@ -37,15 +38,19 @@ standard error. The working folder is kept.
 The code runs under your account, without a sandbox. Of your environment variables it gets only PATH. With --policy, it
 gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun.
 
-The exit status is 3 if the job would have failed.`,
+With --test, it runs each [[test]] of the definition, and compares the values that the code returns.
+
+The exit status is 3 if the job would have failed, or if a test has not passed.`,
 		`  consort definition try light-curve -f curve=@lc.csv
-  consort definition try light-curve -f curve=@lc.csv -p clip=2 -d trial --policy policy.toml`,
+  consort definition try light-curve -f curve=@lc.csv -p clip=2 -d trial --policy policy.toml
+  consort definition try light-curve --test`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return a.try(cmd, args[0], &f) })
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&f.parameters, "param", "p", nil, "set a parameter, `NAME=VALUE`; repeatable")
 	flags.StringArrayVarP(&f.inputs, "file", "f", nil, "set an input, `NAME=@FILE`, NAME=@FOLDER or NAME=URL; repeatable")
 	flags.StringVarP(&f.dir, "dir", "d", "", "new `folder` for the files of the job (default: a temporary one)")
 	flags.StringVar(&f.policy, "policy", "", "`file` with the environment and software of a site")
+	flags.BoolVar(&f.test, "test", false, "run the tests of the definition")
 	return cmd
 }
 
@@ -59,6 +64,9 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	}
 	if job.Policy, err = a.tryPolicy(f.policy); err != nil {
 		return err
+	}
+	if f.test {
+		return a.tryTests(cmd, job, f)
 	}
 
 	var s userapi.Submission
@@ -88,7 +96,11 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	if failure, ok := errors.AsType[*attempt.Failure](err); ok {
 		err = &statusError{exitJobError, fmt.Sprintf("the job failed (class %s): %v", failure.Class, failure), err}
 	}
-	return errors.Join(err, a.printTried(tried, triedValues(job.Bundle.Definition, tried)))
+	var values []userapi.Value
+	for _, v := range triedValues(job.Bundle.Definition, tried) {
+		values = append(values, userapi.NewValue(job.Bundle.Definition, v))
+	}
+	return errors.Join(err, a.printTried(tried, values))
 }
 
 // tryPolicy reads a policy. Without a file, the code finds the programs that the user finds.
@@ -163,7 +175,7 @@ func outputFacts(outputs []attempt.TriedOutput) (facts [][2]string) {
 }
 
 // triedValues reads the values of a trial as a coordinator reads those of a job, and adds the notes to the trial.
-func triedValues(d *definition.Definition, t *attempt.Tried) []userapi.Value {
+func triedValues(d *definition.Definition, t *attempt.Tried) []returned.Value {
 	var set returned.Set
 	seen := map[string]bool{}
 	for _, o := range t.Outputs {
@@ -175,13 +187,8 @@ func triedValues(d *definition.Definition, t *attempt.Tried) []userapi.Value {
 			set.Unreadable(o.Name, err)
 		}
 	}
-
-	var values []userapi.Value
-	for _, v := range set.Values {
-		values = append(values, userapi.NewValue(d, v))
-	}
 	t.Notes = append(t.Notes, set.Notes...)
-	return values
+	return set.Values
 }
 
 func readTriedValues(set *returned.Set, d *definition.Definition, o attempt.TriedOutput) error {

@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"consort/shared/config"
 	"consort/shared/userapi"
-	"consort/shared/value"
 )
 
 // limitTexts returns two columns of a table: the limits of jobs and of bytes.
@@ -27,23 +24,13 @@ func limitTexts(jobs, bytes int64) (string, string) {
 }
 
 // noLimit is the value of a flag or column for userapi.NoLimit.
-const noLimit = "none"
+const noLimit = userapi.NoLimitText
 
 // limitFlags are the flags --max-jobs and --max-size.
 type limitFlags struct{ jobs, size limitFlag }
 
 func (l *limitFlags) add(flags *pflag.FlagSet) {
-	l.jobs.parse = func(text string) (int64, error) {
-		n, err := value.ParseWhole(text, 64)
-		if err != nil || n < 0 {
-			return 0, fmt.Errorf("must be a number or %q", noLimit)
-		}
-		return n, nil
-	}
-	l.size.parse = func(text string) (int64, error) {
-		size, err := config.ParseSize(text)
-		return int64(size), err
-	}
+	l.jobs.parse, l.size.parse = userapi.ParseMaxJobs, userapi.ParseMaxBytes
 	flags.Var(&l.jobs, "max-jobs",
 		"greatest `number` of jobs that wait or run; none: no limit; 0: only the limits of other groups count")
 	flags.Var(&l.size, "max-size", "greatest `size` of all input and result files, such as 500GB; none and 0 as above")
@@ -71,9 +58,7 @@ func (l *limitFlag) String() string { return l.text }
 func (l *limitFlag) Type() string   { return "limit" }
 
 func (l *limitFlag) Set(text string) (err error) {
-	l.text, l.value = text, userapi.NoLimit
-	if text != noLimit {
-		l.value, err = l.parse(text)
-	}
+	l.text = text
+	l.value, err = l.parse(text)
 	return err
 }

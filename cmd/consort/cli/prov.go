@@ -21,6 +21,7 @@ func (a *App) provCommand() *cobra.Command {
 		`The provenance of jobs and results: see where a result comes from and what was made from it, export this as a
 document or a picture, compare jobs, check their records, run them again.`,
 		a.provShowCommand(), a.provLineageCommand(), a.provGraphCommand(), a.provExportCommand(), a.provDiffCommand(),
+		a.provFootprintCommand(),
 		a.provVerifyCommand(), a.provRerunCommand(), a.provRetractCommand())
 }
 

@@ -13,8 +13,8 @@ func (a *App) siteCommand() *cobra.Command {
 	cmd := commandGroup("site", "List the sites that run jobs, invite new ones",
 		`A site is a cluster that runs jobs. Its agent connects to the server and asks for jobs; the server never connects to
 a site.`,
-		a.siteListCommand(), a.siteAddCommand(), a.siteRevokeCommand(),
-		a.siteDrainCommand(), a.siteResumeCommand())
+		a.siteListCommand(), a.siteAddCommand(), a.siteRevokeCommand(), a.removalCommand("site", "meudon"),
+		a.siteDrainCommand(), a.siteResumeCommand(), a.siteStatusCommand(), a.siteDowntimeCommand(), a.siteTestCommand())
 	cmd.Aliases = []string{"sites"}
 	return cmd
 }
@@ -22,8 +22,8 @@ a site.`,
 func (a *App) siteListCommand() *cobra.Command {
 	cmd := command("ls", "List the sites",
 		`List the sites with their state: invited, enrolled, online, offline or revoked. If a site is online but accepts no
-jobs, is drained, or has a rule that gets no jobs, the reason is printed below the list. Operators also read there
-whether jobs can reach a site's key or policy.`,
+jobs, is drained, or has a rule that gets no jobs, the reason is printed below the list. So are planned downtimes.
+Operators also read there whether jobs can reach a site's key or policy.`,
 		"  consort site ls\n  consort site ls -o json",
 		argumentCount(0, 0), func(cmd *cobra.Command, _ []string) error {
 			c, err := a.client()
@@ -78,6 +78,9 @@ func siteProblems(s userapi.Site) (all []string) {
 		all = append(all, " accepts no jobs: "+s.Problem)
 	case s.Closed != "":
 		all = append(all, ": "+s.Closed)
+	}
+	for _, d := range s.Downtimes {
+		all = append(all, " has a planned downtime "+downtimeText(d))
 	}
 	for _, text := range s.BlockedRules {
 		all = append(all, " has a rule that gets no jobs: "+text)

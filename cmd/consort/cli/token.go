@@ -19,9 +19,10 @@ func (a *App) tokenCommand() *cobra.Command {
 	cmd := commandGroup("token", "List, create and revoke tokens",
 		`A token lets a program act for a user. Create one for each program, so that you can revoke it alone. The scope limits
 what it can be used for:
-  all   everything that the user may do
-  jobs  read everything that the user may read, and create and change jobs
-  read  only read
+  all     everything that the user may do
+  jobs    read everything that the user may read, and create and change jobs
+  read    only read
+  backup  only make backups; for operators
 
 The token of an application lets the server of a portal act for its own users, with some codes.`,
 		a.tokenListCommand(), a.tokenAddCommand(), a.tokenRevokeCommand())
@@ -129,7 +130,7 @@ these codes, and sees only its own jobs.`,
 	cmd.MarkFlagsRequiredTogether("application", "code")
 	cmd.Aliases = []string{"create"}
 	cmd.Flags().StringVar(&token.Name, "name", "", "what the token is for")
-	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what it can be used for: all, jobs or read")
+	cmd.Flags().StringVar(&token.Scope, "scope", "all", "what it can be used for: all, jobs, read or backup")
 	cmd.Flags().Var(flagvalue.Whole(&days, defaultTokenDays), "days", "`number` of days until it expires; 0: never")
 	return cmd
 }

@@ -12,14 +12,25 @@ import (
 )
 
 func (a *App) usageCommand() *cobra.Command {
-	cmd := command("usage [NAME]", "Show what uses your space, and what expires next",
+	var q userapi.UsageQuery
+	cmd := command("usage [NAME]", "Show what uses your space, or sum core hours and energy",
 		`Show how much of your limits your jobs use, the jobs with the largest files, and those whose files are deleted next.
 An input that several jobs use counts once, until the last of them is deleted. Operators can show other users.
 
 CORE-HOURS is the core time of your jobs in the last weeks. At the end of each week it is halved. While many jobs wait,
-those of users and groups that used less start earlier.`,
-		"  consort usage\n  consort usage ada -o json",
+those of users and groups that used less start earlier.
+
+With --by, show sums instead: jobs, core hours, GPU hours, energy and CO2e. They count failed attempts and deleted jobs,
+and are never halved. You see yourself, your groups, and the sites that you administer. The sums are kept by month, so
+--after and --before must be beginnings of months, in UTC.`,
+		`  consort usage
+  consort usage ada -o json
+  consort usage --by month,code
+  consort usage --by group,site --after 2026-01-01 --before 2027-01-01 -o csv`,
 		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			if len(q.By) > 0 {
+				return a.printSums(ctx, c, q)
+			}
 			usage, err := c.Usage(ctx, strings.Join(args, ""))
 			if err != nil {
 				return err
@@ -34,6 +45,8 @@ those of users and groups that used less start earlier.`,
 				a.printSection("Jobs that expire next", heading, storedJobRows(usage.Expiring)),
 			)
 		}))
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error { return a.checkSumFlags(cmd, &q, args) }
+	a.addSumFlags(cmd, &q)
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }

@@ -23,7 +23,8 @@ func (a *App) userCommand() *cobra.Command {
 
 Only operators can list and change users. Users are never deleted, because their names stay on their jobs; disable them instead.`,
 		a.userListCommand(), a.userShowCommand(), a.userAddCommand(), a.userInviteCommand(), a.userSetCommand(),
-		a.userDisconnectCommand(), a.userWebhookCommand())
+		a.userDisconnectCommand(), a.userWebhookCommand(), a.userAlertsCommand())
+	cmd.AddCommand(a.removalCommand("user", "ada"))
 	cmd.Aliases = []string{"users"}
 	return cmd
 }

@@ -110,6 +110,11 @@ func (a *App) dryRun(ctx context.Context, c *userapi.Client, s *userapi.Submissi
 	} else {
 		err = a.printSiteAnswers(answers, "")
 	}
+	for _, b := range answers.Budgets {
+		if !b.NeedsWarning() { // the others are among the warnings
+			a.notify("Budget: %s", b.Text)
+		}
+	}
 	if err = cmp.Or(err, noSiteError(answers)); err == nil {
 		a.notify("The job is correct. It was not created.")
 	}

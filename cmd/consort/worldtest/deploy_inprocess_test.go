@@ -90,7 +90,9 @@ func (p *inProcess) enrol(t testing.TB, site agent.EnrolConfig) {
 	if err != nil {
 		t.Fatalf("enrol: %v", err)
 	}
-	writePolicy(t, done.PolicyFile, allowAll())
+	all := allowAll()
+	all.Energy = siteEnergy
+	writePolicy(t, done.PolicyFile, all)
 }
 
 // writePolicy replaces the policy of a site.

@@ -64,6 +64,7 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	}
 	o.continueWithNewPrograms(s)
 	o.raiseLevel()
+	o.wantCounted(s.completed)
 	o.wantAnswers(before.about(s.completed, s.chained, s.failed, s.aborted, s.archived))
 
 	if changed := o.differences(before.about(s.draft)); !strings.Contains(strings.Join(changed, ""), "PENDING") {

@@ -17,7 +17,7 @@ import (
 
 // TestSlurmSite runs jobs through a coordinator and an agent in a real Slurm. The codes report what they got.
 func TestSlurmSite(t *testing.T) {
-	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, GPUs: 2})
+	cluster := slurmtest.Start(t, slurmtest.Options{Nodes: 2, GPUs: 2, Lines: []string{"AccountingStorageTRES=gres/gpu"}})
 	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	w := newSite(t, agent.EnrolConfig{
 		Work: filepath.Join(cluster.Dir, "work"), Batch: agent.Batch{System: "slurm"},
@@ -63,4 +63,6 @@ func TestSlurmSite(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+
+	t.Run("sums", func(t *testing.T) { w.userIn(t).compareSumsWith(cluster.For(t)) })
 }

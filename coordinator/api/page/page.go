@@ -83,8 +83,11 @@ type frame struct {
 	LoggedIn bool
 	CanLogin bool
 	IsAuthor bool
+	IsAdmin  bool
 	Address  string    // of this page, to return to it after a login
 	Now      time.Time // for browsers whose clock is wrong
+
+	Announcement string // of the operators, for all users
 }
 
 // Send answers with a page.
@@ -93,7 +96,10 @@ func (t *Templates) Send(c *fiber.Ctx, name string, p Page) error {
 	f := frame{
 		Page: p, Root: Root(c), User: user.Name, LoggedIn: !user.Anonymous, IsAuthor: request.GetInfo(c).IsAuthor,
 		CanLogin: p.Section != "login" && request.GetInfo(c).CanLogin, Address: Address(c), Now: time.Now(),
-		Brand: BrandOf(c),
+		Brand: BrandOf(c), IsAdmin: request.GetInfo(c).IsAdmin,
+	}
+	if read := request.GetInfo(c).Announcement; read != nil {
+		f.Announcement = read()
 	}
 	err := t.send(c, name, "layout", f, p.Connect)
 	if p.KeepsOpener {

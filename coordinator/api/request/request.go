@@ -35,6 +35,11 @@ type Info struct {
 	Client    string         // IP address of the client, not of a proxy
 	CanLogin  bool           // there are users
 	IsAuthor  bool           // the principal may publish definitions
+
+	IsAdmin      bool // the principal may see what needs attention, at least at one site
+	ReadsCluster bool // the principal is an operator or an auditor
+
+	Announcement func() string // returns the text that all pages show, or ""; may be nil
 }
 
 type infoKey struct{}
@@ -68,6 +73,9 @@ func Base(c *fiber.Ctx) string { return GetInfo(c).Base }
 func LinkURL(c *fiber.Ctx, job, secret string) string {
 	return Base(c) + EscapePath("jobs", job, "open") + "?key=" + url.QueryEscape(secret)
 }
+
+// InvitationURL returns the address at which an invited user sets a password.
+func InvitationURL(c *fiber.Ctx, secret string) string { return Base(c) + "/password?key=" + secret }
 
 // Context returns the context of a request. It has the request id for the log, and ends when the server stops. It does
 // not end when the client disconnects; ClientContext does.

@@ -46,6 +46,8 @@ func (h *Handlers) accountRoutes() []*route.Route {
 			Gives(userapi.AccessList{}),
 		route.New("PUT /access", "setAccess", h.setAccess, "Set who may use a definition or site").
 			Takes(userapi.Access{}).GivesNothing(),
+		route.New("POST /removals", "remove", h.remove, "Remove a user, a site or a definition for ever").
+			Note("For operators. Its jobs stay, and its name cannot be used again.").Takes(userapi.Removal{}).GivesNothing(),
 		route.New("GET /audit", "readAudit", h.readAudit, "Read the audit log").
 			With(route.Text("user", "only what concerns this user"), route.Text("since", "earliest time"),
 				route.Flag("logins", "only the logins of one user; default: yours"), byCursor, byLimit).
@@ -76,6 +78,7 @@ func userView(u *state.User) userapi.User {
 	return userapi.User{
 		Name: u.GetName(), FullName: u.GetFullName(), Email: u.GetEmail(), Roles: u.GetRoles(), Groups: u.GetGroups(),
 		Disabled: u.GetDisabled(), MaxJobs: u.GetMaxJobs(), MaxBytes: u.GetMaxBytes(), Created: timeOf(u.GetCreatedUs()),
+		Removed: timeOf(u.GetRemovedUs()),
 	}
 }
 
@@ -128,6 +131,14 @@ func (h *Handlers) saveUser(c *fiber.Ctx, r userapi.SaveUser, create bool) error
 	return sendSaved(c, create, err)
 }
 
+func (h *Handlers) remove(c *fiber.Ctx) error {
+	var r userapi.Removal
+	if err := request.JSON(c, maxBody, &r); err != nil {
+		return err
+	}
+	return sendSaved(c, false, h.Accounts.Remove(request.Context(c), request.Principal(c), r.Kind, r.Name))
+}
+
 // inviteUser answers with a link with which a user can set a password.
 func (h *Handlers) inviteUser(c *fiber.Ctx) error {
 	user, err := request.Param(c, "name")
@@ -140,7 +151,7 @@ func (h *Handlers) inviteUser(c *fiber.Ctx) error {
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
 	return c.Status(http.StatusCreated).JSON(userapi.UserInvitation{
-		User: user, Link: request.Base(c) + "/password?key=" + secret, Expires: expires.UTC().Truncate(time.Second),
+		User: user, Link: request.InvitationURL(c, secret), Expires: expires.UTC().Truncate(time.Second),
 	})
 }
 

@@ -81,6 +81,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 	if err != nil {
 		return err
 	}
+	warnings = append(warnings, h.Usage.Warnings(request.Principal(c))...)
 	saved.Warnings, saved.Earlier = append(saved.Warnings, warnings...), created.Earlier.GetId()
 	c.Location(request.Base(c) + userapi.APIPrefix + request.EscapePath("jobs", created.ID))
 	return c.Status(http.StatusCreated).JSON(saved)

@@ -22,7 +22,6 @@ func (h *Handlers) clusterRoutes() []*route.Route {
 		route.New("POST /cluster/upgrade", "raiseLevel", h.raiseLevel, "Raise the feature level").Gives(userapi.Upgrade{}),
 		route.New("POST /cluster/verify", "compareStates", h.compareStates, "Compare the states of all nodes").
 			Gives(userapi.Comparison{}),
-		route.New("POST /cluster/backup", "downloadBackup", h.sendBackup, "Download a backup").GivesFile(userapi.TarType),
 	}
 }
 
@@ -32,7 +31,7 @@ func (h *Handlers) getVersion(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) getCluster(c *fiber.Ctx) error {
-	status, err := h.Nodes.Status(request.Context(c), request.Principal(c))
+	status, err := h.Attention.ClusterStatus(request.Context(c), request.Principal(c))
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,9 @@ func TestEveryRoute(t *testing.T) {
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useAccounts()
+	operator.useSums(job)
 	operator.useImports()
+	operator.useSites()
 	operator.useCluster()
 
 	for _, path := range slices.Sorted(maps.Keys(c.paths)) {
@@ -93,6 +95,16 @@ func (c *contract) useProvenance(first userapi.Job) {
 		c.call(200, "GET /jobs/"+second+"/provenance?format="+format, "")
 	}
 	c.call(200, "GET /jobs/"+second, "")
+}
+
+func (c *contract) useSums(job userapi.Job) {
+	c.call(204, "PUT /groups/users/budget", `{"after":"2020-01","before":"2021-01","coreHours":10}`)
+	for _, path := range []string{
+		"/usage/sums?by=month,user,group,code,site", "/usage/csv?by=site", "/budgets", "/provenance/footprint?id=job:" + job.ID,
+	} {
+		c.call(200, "GET "+path, "")
+	}
+	c.call(204, "DELETE /groups/users/budget?after=2020-01&before=2021-01", "")
 }
 
 func (c *contract) useSweeps() {
@@ -173,6 +185,8 @@ func (c *contract) useAccounts() {
 	c.call(204, "DELETE /users/carol/openid", "")
 	token := parse[userapi.Token](c.T, c.call(201, "POST /tokens", `{"user":"carol","name":"laptop"}`))
 	c.as(token.Token).call(200, "PUT /account/webhook", `{"url":""}`)
+	c.call(204, "PUT /account/alerts", `{"alerts":"none"}`)
+	c.call(200, "GET /attention", "")
 	c.as("").call(200, "POST /login", `{"sha256":"`+strings.Repeat("ab", 32)+`","machine":"laptop","scope":"all","days":1}`)
 	for _, path := range []string{"account", "usage?user=alice", "users", "groups", "tokens?user=*", "access", "audit"} {
 		c.call(200, "GET /"+path, "")
@@ -181,16 +195,30 @@ func (c *contract) useAccounts() {
 	c.call(200, "DELETE /groups/radio", "")
 }
 
+func (c *contract) useSites() {
+	c.AddSite("nice")
+	c.call(204, "PUT /sites/nice/downtime", `{"end":"2100-01-01T00:00:00Z","reason":"new disks"}`)
+	c.call(204, "POST /sites/nice/tests", "")
+	c.call(204, "PUT /announcement", `{"text":"Hello","until":"2100-01-01T00:00:00Z"}`)
+	for _, path := range []string{"site-status", "sites", "announcement"} {
+		c.call(200, "GET /"+path, "")
+	}
+	c.call(204, "DELETE /sites/nice/downtime", "")
+}
+
 func (c *contract) useCluster() {
 	c.call(201, "POST /sites", `{"name":"lyon"}`)
 	c.call(204, "DELETE /sites/lyon", "")
+	c.call(204, "POST /removals", `{"kind":"site","name":"lyon"}`)
 	for _, path := range []string{"sites", "version", "openapi.json", "cluster"} {
 		c.call(200, "GET /"+path, "")
 	}
 	c.call(201, "POST /cluster/invitations", `{"lifeSeconds":60}`)
-	for _, path := range []string{"upgrade", "verify", "backup"} {
+	for _, path := range []string{"upgrade", "verify", "backup", "backup/state"} {
 		c.call(200, "POST /cluster/"+path, "")
 	}
+	c.call(200, "POST /cluster/backup/files", `{"sha256":[]}`)
+	c.call(204, "PUT /cluster/backup/last", `{"time":"2026-01-31T12:00:00Z"}`)
 
 	// Two nodes on a busy machine can be without a leader for a while, and then lose the answer to a change.
 	for try, removed := 0, 0; try < 3 && removed != 204; try++ {

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
+	"consort/coordinator/attention"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
@@ -26,7 +27,9 @@ import (
 	"consort/coordinator/provenance"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitestatus"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 )
 
@@ -42,13 +45,16 @@ type Config struct {
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
+	SiteStatus  *sitestatus.Service
 	Scheduler   *scheduler.Scheduler
 	Provenance  *provenance.Service
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
+	Usage       *usage.Service
 	Imports     *imports.Service
 	Notices     *notify.Service
 	Nodes       *cluster.Service
+	Attention   *attention.Service
 	Backups     *backup.Service
 	Guard       *auth.Guard
 	Hub         *watch.Hub

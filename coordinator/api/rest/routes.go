@@ -23,8 +23,10 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Definitions", Routes: h.definitionRoutes()},
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},
-		{Title: "Sites", Routes: h.siteRoutes()},
-		{Title: "Cluster", Routes: h.clusterRoutes()},
+		{Title: "Use and budgets", Routes: h.sumRoutes()},
+		{Title: "Sites", Routes: slices.Concat(h.siteRoutes(), h.siteStatusRoutes())},
+		{Title: "Cluster", Routes: slices.Concat(h.clusterRoutes(), h.attentionRoutes())},
+		{Title: "Backups", Routes: h.backupRoutes()},
 		{Title: "Imports", Routes: h.importRoutes()},
 	}
 }

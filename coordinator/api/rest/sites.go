@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
+	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/shared/userapi"
 )
@@ -37,6 +38,9 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
 			view.Unprotected = clipMessage(h.Sites.Status(site.Name).Unprotected)
 		}
+		if h.Sites.Shows(request.Principal(c), site) {
+			view.Downtimes = h.SiteStatus.Downtimes(site)
+		}
 		list.Sites = append(list.Sites, view)
 	}
 	return c.JSON(list)
@@ -55,18 +59,11 @@ func (h *Handlers) siteView(r *state.Site) userapi.Site {
 		Name: r.Name, Title: r.Title, Added: timeOf(r.AddedUs), Batch: now.Batch, Version: now.Version,
 		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
 	}
-	switch {
-	case r.RevokedUs > 0:
-		site.State = "revoked"
-	case now.Online:
-		site.State, site.Problem = "online", clipMessage(now.Problem)
+	if site.State = sites.StateWord(r, now); site.State == "online" {
+		site.Problem = clipMessage(now.Problem)
 		for _, text := range now.BlockedRules {
 			site.BlockedRules = append(site.BlockedRules, clipMessage(text))
 		}
-	case r.EnrolledUs == 0:
-		site.State = "invited"
-	default:
-		site.State = "offline"
 	}
 	return site
 }

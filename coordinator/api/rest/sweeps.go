@@ -145,6 +145,7 @@ func (h *Handlers) submitSweep(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	change.Notes = append(change.Notes, h.Usage.Warnings(p)...)
 	if !r.DryRun && change.New == change.Sweep.Counts.Rows {
 		c.Location(request.Base(c) + request.EscapePath("api", "v1", "sweeps", r.Name))
 		c.Status(http.StatusCreated)

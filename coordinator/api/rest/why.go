@@ -119,6 +119,7 @@ func (h *Handlers) checkJob(c *fiber.Ctx) error {
 	for _, doubt := range doubts {
 		answers.Warnings = append(answers.Warnings, doubt.Error())
 	}
+	answers.Warnings, answers.Budgets = append(answers.Warnings, h.Usage.Warnings(p)...), h.Usage.InForce(p)
 	return c.JSON(answers)
 }
 

@@ -71,6 +71,12 @@ func (h *Handlers) create(c *fiber.Ctx, shallRun func(form *request.Form, ref st
 	h.linkEarlierJob(c, created.Earlier)
 	linkRetracted(c, created.Retracted)
 	warnAboutValues(c, created.Doubts)
+	if h.BudgetWarnings != nil {
+		warnings := h.BudgetWarnings(p)
+		for _, text := range warnings[:min(len(warnings), maxWarnings)] {
+			warn(c, text)
+		}
+	}
 	if published, err := h.Definitions.Get(ref); err == nil && published.Record.Notice() != "" {
 		c.Set(userapi.DeprecatedHeader, "true")
 	}
@@ -98,8 +104,12 @@ func (h *Handlers) readJobForm(
 // warnAboutValues adds a header for each value that was accepted although it looks wrong.
 func warnAboutValues(c *fiber.Ctx, doubts []definition.Problem) {
 	for _, doubt := range doubts[:min(len(doubts), maxWarnings)] {
-		c.Response().Header.Add(userapi.WarningHeader, strings.ReplaceAll(url.PathEscape(doubt.Error()), "%20", " "))
+		warn(c, doubt.Error())
 	}
+}
+
+func warn(c *fiber.Ctx, text string) {
+	c.Response().Header.Add(userapi.WarningHeader, strings.ReplaceAll(url.PathEscape(text), "%20", " "))
 }
 
 // takeReuse reads REUSE. If it is true, the job uses the results of an earlier job with the same request.

@@ -38,6 +38,8 @@ type Config struct {
 	SilentSince func(site string) time.Time
 	// Explain returns why a job is in its phase, for its user. It may return "". Nil: the reason in the job's record.
 	Explain func(*state.Job) string
+	// BudgetWarnings returns what a user must know about budgets when it creates a job. May be nil.
+	BudgetWarnings func(auth.Principal) []string
 	// Available returns why the service accepts no jobs, or nil if it does. May be nil.
 	Available func() error
 	// Started is when this node was started, for VOSI.

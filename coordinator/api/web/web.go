@@ -12,6 +12,7 @@
 //	codeform    /codes/<name>    form of a code
 //	jobpage     /jobs/<id>       one job
 //	sweeppage   /sweeps/<name>   one sweep
+//	sitepage    /sites           the sites, their downtimes and tests
 //	authorpage  /publish         publishing of codes
 //
 // Each page has a Go type with all that it shows, and a template in the folder templates. Package page has the layout of

@@ -22,7 +22,7 @@ output = [{ name = "answer", main = true, file = "answer.txt" }]
 // TestDefinitionsWaitForLevel: a node starts although its level is too low for the examples, and publishes them later.
 func TestDefinitionsWaitForLevel(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfFirstLevel(t)
+		cfg := folderOfLevel(t, nil)
 		cfg.Definitions = []definitions.Folder{{Name: "examples", FS: examples.FS}, probeOfFirstLevel}
 		n := startWith(t, cfg)
 		version := func() string { return n.Get("/api/v1/definitions/probe").Text() }
@@ -43,7 +43,7 @@ func TestDefinitionsWaitForLevel(t *testing.T) {
 // was too low to store that. It never names the version that runs now.
 func TestUpgradeKeepsProvenance(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfFirstLevel(t)
+		cfg := folderOfLevel(t, nil)
 		cfg.Version, cfg.Definitions = "v1", []definitions.Folder{probeOfFirstLevel}
 		n := startWith(t, cfg)
 		newJob := func() string {

@@ -3,8 +3,11 @@ package nodestest
 import (
 	"bytes"
 	"errors"
+	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"consort/coordinator"
@@ -13,12 +16,13 @@ import (
 	"consort/coordinator/pki"
 	"consort/coordinator/state"
 	"consort/shared/backupfile"
+	"consort/shared/siteapi"
 )
 
 // TestLevelRisesAfterADay: a restart does not begin the day anew.
 func TestLevelRisesAfterADay(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfFirstLevel(t)
+		cfg := folderOfLevel(t, nil)
 		stop(t, startWith(t, cfg))
 		time.Sleep(23*time.Hour + 35*time.Minute)
 		n := startWith(t, cfg)
@@ -33,14 +37,60 @@ func TestLevelRisesAfterADay(t *testing.T) {
 	})
 }
 
-// folderOfFirstLevel restores a backup such as the first version would have made.
-func folderOfFirstLevel(t *testing.T) coordinator.Config {
+// TestNewCommandsStayOutOfTheLog: a node with the program before would stop at such an entry, also at one that the state
+// refuses. Jobs and backups work, though the site and the client know the new level.
+func TestNewCommandsStayOutOfTheLog(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		cfg := folderOfLevel(t, &command.FeatureLevel{Level: command.LevelOperations - 1})
+		coordtest.WithTestDefinitions(&cfg)
+		w := &coordtest.World{T: t, Node: startWith(t, cfg)}
+		w.Site = w.AddSite("paris")
+		w.Site.ChangePoll = func(r *siteapi.PollRequest) {
+			r.Tests, r.Energy = "a", &siteapi.Energy{WattsPerCore: 10, PUE: 1.5, GramsPerKWh: 200}
+		}
+		job := w.Run("trial")
+		w.Site.Complete(job)
+		w.WantPhase(job, "COMPLETED")
+		takeBackup(t, w.Node)
+		send := func(route, body string) *coordtest.Answer {
+			method, path, _ := strings.Cut(route, " ")
+			return w.Do(coordtest.Request{Method: method, Path: "/api/v1" + path, Token: coordtest.Operator,
+				Type: "application/json", Body: strings.NewReader(body)})
+		}
+		w.Want(http.StatusOK, send("PUT /account/webhook", `{"url": "https://hooks.example/a"}`))
+
+		applied := func() uint64 {
+			synctest.Wait()
+			return w.Cluster().Nodes[0].Applied
+		}
+		for _, c := range [][2]string{
+			{"POST /removals", `{"kind": "user", "name": "bob"}`},
+			{"POST /removals", `{"kind": "site", "name": "paris"}`},
+			{"POST /removals", `{"kind": "definition", "name": "trial"}`},
+			{"POST /tokens", `{"name": "nightly", "scope": "backup"}`},
+			{"PUT /account/alerts", `{"alerts": "webhook"}`},
+			{"PUT /groups/users/budget", `{"after": "2000-01", "before": "2001-01", "coreHours": 1}`},
+			{"PUT /sites/paris/downtime", `{"end": "2001-01-01T00:00:00Z", "reason": "new disks"}`},
+			{"POST /sites/paris/tests", ""},
+			{"PUT /announcement", `{"text": "welcome"}`},
+		} {
+			before := applied()
+			w.WantWords(w.Want(http.StatusBadRequest, send(c[0], c[1])).Text(), "feature level 9")
+			if entries := applied() - before; entries != 0 {
+				t.Errorf("%s %s has added %d entries to the log, want none", c[0], c[1], entries)
+			}
+		}
+	})
+}
+
+// folderOfLevel restores a backup such as the version of a level would have made. The first version stored no level.
+func folderOfLevel(t *testing.T, level *command.FeatureLevel) coordinator.Config {
 	cfg, keyDir := coordtest.NewConfig(t, simulated), t.TempDir()
 	noError(pki.EnsureHostKey(keyDir))
 	noError(pki.EnsureSecret(keyDir))
 	store := noError(state.Open(state.Config{Dir: filepath.Join(t.TempDir(), "state"), Logger: cfg.Logger}))
 	defer store.Close()
-	create := command.New("", &command.CreateCluster{ClusterId: "old", Authority: "https://old.example"})
+	create := command.New("", &command.CreateCluster{ClusterId: "old", Authority: "https://old.example", Level: level})
 	create.TimeUs = time.Now().UnixMicro()
 	noError(store.ApplyBatch([]state.Entry{{Index: 1, Term: 1, Data: noError(command.Encode(create))}}))
 	snapshot := noError(store.Snapshot())

@@ -26,12 +26,11 @@ func takeBackup(t *testing.T, n *coordtest.Node) ([]byte, backupfile.Summary) {
 }
 
 func restoreInto(ctx context.Context, cfg coordinator.Config, backup []byte) error {
-	_, err := coordinator.Restore(ctx, bytes.NewReader(backup), cfg.Dir, cfg.Logger)
-	return err
+	return coordtest.Restore(ctx, cfg, backup)
 }
 
 func recoverIn(ctx context.Context, cfg coordinator.Config) error {
-	return coordinator.Recover(ctx, cfg.Dir, cfg.Dial, cfg.Logger)
+	return coordinator.Recover(ctx, coordinator.Rebuild{Dir: cfg.Dir, Logger: cfg.Logger}, cfg.Dial)
 }
 
 func startWith(t *testing.T, cfg coordinator.Config) *coordtest.Node {

@@ -86,8 +86,7 @@ func TestImportInClusterAndBackup(t *testing.T) {
 	at(nodes[2]).must(err)
 
 	restored := coordtest.New(t, func(c *coordinator.Config) {
-		_, err := coordinator.Restore(t.Context(), &backup, c.Dir, c.Logger)
-		at(nodes[2]).must(err)
+		at(nodes[2]).must(coordtest.Restore(t.Context(), *c, backup.Bytes()))
 	})
 	for _, w := range []*world{at(nodes[2]), at(restored)} {
 		w.wantText("/rest/trial/"+first+"/stdout", "hello")

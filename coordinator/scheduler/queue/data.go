@@ -14,7 +14,8 @@ func (q *Queue) waitsForData(e *entry, s *site, now time.Time) bool {
 	}
 	here := k.shape.DataAt(&s.Site)
 	for _, other := range q.sites {
-		if !other.offline && k.shape.DataAt(&other.Site) > here && !e.Needs.FailedAt(other.Name) && other.accepts(k) {
+		if !other.offline && k.shape.DataAt(&other.Site) > here && !e.Needs.FailedAt(other.Name) && other.accepts(k) &&
+			!other.FailsTest(k.shape.Code()) {
 			return true
 		}
 	}

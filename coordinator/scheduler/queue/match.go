@@ -116,17 +116,27 @@ func (q *Queue) firstFitting(s *site, ls *lines, now time.Time) *entry {
 	return l.jobs[0]
 }
 
-// failedAt reports whether jobs failed at a site because of the site, while another one accepts them.
+// failedAt reports whether jobs or the test of their code failed at a site, while a better site accepts them.
 func (q *Queue) failedAt(s *site, key lineKey) bool {
-	if key.failed == "" {
+	if key.failed == "" && len(s.FailedTests) == 0 {
 		return false
 	}
-	failed := strings.Split(key.failed, "\n")
-	if !slices.Contains(failed, s.Name) {
+	failed, code := strings.Split(key.failed, "\n"), key.kind.shape.Code()
+	doubt := func(s *site) int {
+		switch {
+		case s.FailsTest(code):
+			return 2
+		case slices.Contains(failed, s.Name):
+			return 1
+		}
+		return 0
+	}
+	here := doubt(s)
+	if here == 0 {
 		return false
 	}
 	for _, other := range q.sites {
-		if !other.offline && !slices.Contains(failed, other.Name) && other.accepts(key.kind) {
+		if !other.offline && other.accepts(key.kind) && doubt(other) < here {
 			return true
 		}
 	}

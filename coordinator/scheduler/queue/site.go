@@ -48,10 +48,21 @@ func (q *Queue) SetSite(s shape.Site) {
 // addRules makes kinds distinguish what the rules of a site look at. It reports whether this changes kinds.
 func (q *Queue) addRules(s *shape.Site) (changed bool) {
 	changed = q.rules.Add(s.Poll)
-	if s.MayUse != nil {
+	if s.MayUse != nil || s.OverBudget != nil {
 		changed = q.rules.SeparateOwners() || changed
 	}
+	if s.Downtime != nil {
+		changed = q.rules.SeparateRunLimits() || changed
+	}
 	return changed
+}
+
+// NearDowntime replaces the downtime of a site by the same one at a later time.
+func (q *Queue) NearDowntime(name string, d *shape.Downtime) {
+	s := q.site(name)
+	s.Downtime = d
+	s.forget()
+	q.changes++
 }
 
 // SetOffline withdraws the room of a site that does not report any more. Its runs still count for their owners.

@@ -6,6 +6,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/returned"
+	"consort/shared/usertext"
 	"consort/shared/xmltext"
 )
 
@@ -84,7 +85,7 @@ func (c *column) observeText(text string) {
 		c.lines = c.lines || strings.ContainsFunc(text, isLineBreak)
 		c.control = c.control || !xmltext.Legal(text)
 	}
-	c.width, c.formula = max(c.width, width), c.formula || isFormula(text)
+	c.width, c.formula = max(c.width, width), c.formula || usertext.IsFormula(text)
 }
 
 func (c *column) observeNumber(text string) {

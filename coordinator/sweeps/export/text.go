@@ -3,27 +3,15 @@ package export
 import (
 	"bufio"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"consort/shared/returned"
+	"consort/shared/usertext"
 )
-
-// isFormula reports whether a spreadsheet would compute a text. It reads numbers with a sign as numbers.
-func isFormula(text string) bool {
-	switch start := strings.TrimLeft(text, " "); {
-	case start == "" || !strings.Contains("=+-@\t\r", start[:1]):
-		return false
-	case start[0] == '+' || start[0] == '-':
-		_, err := strconv.ParseFloat(start, 64)
-		return err != nil || strings.Trim(start, "+-.eE0123456789") != ""
-	}
-	return true
-}
 
 func prepareCSV(f *File) error {
 	f.note("text in %s that begins with = + - or @ has an apostrophe before it, so that spreadsheets do not compute it; "+
-		"the other formats have it unchanged", func(c *column) bool { return c.isText() && c.formula || isFormula(c.name) })
+		"the other formats have it unchanged", func(c *column) bool { return c.isText() && c.formula || usertext.IsFormula(c.name) })
 	return nil
 }
 
@@ -52,7 +40,7 @@ func appendNumber(line []byte, number string) []byte {
 
 // appendCSVText also quotes semicolons and tabs, at which spreadsheets in some countries would begin a new cell.
 func appendCSVText(line []byte, text string) []byte {
-	if isFormula(text) {
+	if usertext.IsFormula(text) {
 		text = "'" + text
 	}
 	if strings.ContainsAny(text, "\",;\t\r\n#") || strings.TrimSpace(text) != text {

@@ -18,6 +18,8 @@ import (
 
 // formPage is all that the page of a form shows.
 type formPage struct {
+	Budgets, LowBudgets []string // what is left of those against which the job counts
+
 	Title, Description string
 	CodesURL, Action   string
 	Preview            string // address that answers with the parts that depend on the values
@@ -96,6 +98,13 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 		Button: "Run " + f.code.Name, Expect: f.expectation(a), Programs: f.programs(a),
 		Sites:  page.NewSiteAnswers(f.Scheduler, f.Jobs, f.user, jobs.Plan(f.user, f.published, a.request)),
 		Closed: cmp.Or(f.published.Closed, f.published.Record.Notice()),
+	}
+	for _, b := range f.Usage.InForce(f.user) {
+		if b.NeedsWarning() {
+			p.LowBudgets = append(p.LowBudgets, page.Sentence(b.Text))
+		} else {
+			p.Budgets = append(p.Budgets, page.Sentence(b.Text))
+		}
 	}
 	errors := map[string]string{}
 	for _, problem := range problems {

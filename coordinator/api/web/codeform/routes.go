@@ -24,6 +24,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/usage"
 )
 
 //go:embed all:templates
@@ -35,6 +36,7 @@ type Config struct {
 	Definitions *definitions.Service
 	Scheduler   *scheduler.Scheduler
 	Sweeps      *sweeps.Service
+	Usage       *usage.Service
 	Guard       *auth.Guard
 	Files       Files
 	FormKey     []byte // 32 bytes, the same on all nodes; encrypts what forms keep

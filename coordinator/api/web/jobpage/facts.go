@@ -32,6 +32,7 @@ type jobFacts struct {
 	Sites, AvoidSites  string // that its user wants and avoids
 	CPUTime, Memory    string
 	BatchJob           string
+	Use                *useFact
 	FormerID           string // of an imported job
 	Logs               []logFact
 }
@@ -93,6 +94,7 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	f.Sites = strings.Join(d.Spec.SiteChoice.GetWanted(), ", ")
 	f.AvoidSites = strings.Join(d.Spec.SiteChoice.GetAvoided(), ", ")
 	f.Notify = v.notifyFact(d)
+	f.Use = v.useFact(d)
 	return f, v.addInputs(ctx, d, f)
 }
 

@@ -1,0 +1,75 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// labelEscapes makes a text the value of a label.
+var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// WriteMetrics replaces a file for the textfile collector of Prometheus's node exporter. freeBytes has the free space
+// of the agent's folders by their keys. The file names no job and no user, because the exporter must be able to read it.
+//
+// It does not use Prometheus's library, so that the program stays small.
+func WriteMetrics(path string, s *Status, freeBytes map[string]int64) error {
+	var text strings.Builder
+	head := func(name, help string) {
+		fmt.Fprintf(&text, "# HELP consort_agent_%s %s\n# TYPE consort_agent_%[1]s gauge\n", name, help)
+	}
+	sample := func(name string, value int64, labels ...string) {
+		fmt.Fprintf(&text, `consort_agent_%s{site="%s"`, name, s.Site)
+		for pair := range slices.Chunk(labels, 2) {
+			fmt.Fprintf(&text, `,%s="%s"`, pair[0], labelEscapes.Replace(pair[1]))
+		}
+		fmt.Fprintf(&text, "} %d\n", value)
+	}
+	gauge := func(name, help string, value int64, labels ...string) {
+		head(name, help)
+		sample(name, value, labels...)
+	}
+	gauges := func(name, help, label string, values map[string]int64) {
+		head(name, help)
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			sample(name, values[key], label, key)
+		}
+	}
+
+	stages := map[string]int64{}
+	for _, j := range s.Jobs {
+		stages[j.Stage]++
+	}
+	gauge("info", "Always 1.", 1, "version", s.Version, "batch_system", s.BatchSystem)
+	gauge("running", "0 after the agent was stopped.", oneIf(s.Running))
+	gauge("updated_timestamp_seconds", "When the agent wrote this file.", seconds(s.Updated))
+	gauge("contact_timestamp_seconds", "When a coordinator last answered; 0: not since the start.", seconds(s.LastContact))
+	gauge("accepts_jobs", "1 if the site takes new jobs.", oneIf(s.Running && s.Problem == ""))
+	gauge("drained", "1 if the administrator has drained the site.", oneIf(s.Drained))
+	gauge("blocked_rules", "Rules of the policy that get no jobs.", int64(len(s.BlockedRules)))
+	gauge("slots", "Jobs that can be at the site at the same time.", int64(s.Slots))
+	gauge("free_slots", "Slots without a job.", int64(s.FreeSlots))
+	gauges("jobs", "Jobs at the site.", "stage", stages)
+	gauges("disk_free_bytes", "Free space in a folder of the agent.", "folder", freeBytes)
+
+	// The exporter reads only *.prom, so it never sees half a file.
+	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil {
+		return err
+	}
+	if err := os.Chmod(path+".new", 0o644); err != nil { // whatever the umask is
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+func seconds(t time.Time) int64 { return max(0, t.Unix()) }
+
+func oneIf(b bool) int64 {
+	if b {
+		return 1
+	}
+	return 0
+}

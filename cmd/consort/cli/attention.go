@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/userapi"
+)
+
+func (a *App) clusterAttentionCommand() *cobra.Command {
+	call := func(c *userapi.Client, ctx context.Context, _ string) (*userapi.AttentionList, error) {
+		return c.Attention(ctx)
+	}
+	return command("attention", "List what needs attention, the worst first",
+		`List the problems of nodes, sites, backups, certificates and mail, each with its effect and what to do. The
+administrator of a site gets those of that site. "consort user set-alerts" sends them to you.`,
+		"  consort cluster attention\n  consort cluster attention -o json", argumentCount(0, 0),
+		operate(a, call, func(list *userapi.AttentionList) error {
+			text := attentionText(list.Attention)
+			if text == "" {
+				text = "Nothing needs your attention.\n"
+			}
+			if len(list.Checked) > 0 {
+				text += "Checked, and no problem found: " + strings.Join(list.Checked, ", ") + ".\n"
+			}
+			_, err := fmt.Fprint(a.Out, safeText(text))
+			return err
+		}))
+}
+
+func attentionText(lines []userapi.Attention) string {
+	var text strings.Builder
+	for _, line := range lines {
+		fmt.Fprintf(&text, "Attention: %s\n  %s\n  Do this %s: %s\n", line.Title, line.Effect, line.Urgency, line.Action)
+	}
+	return text.String()
+}
+
+func (a *App) userAlertsCommand() *cobra.Command {
+	cmd := command("set-alerts mail|webhook|none", "Choose how you hear of what needs attention",
+		`Get the lines of "consort cluster attention" by mail, or at the address of "consort user set-webhook". You get one
+message when a problem has lasted for a minute, one if it becomes urgent, and one when it is over.
+
+This is for operators, auditors and the administrators of sites.`,
+		"  consort user set-alerts mail\n  consort user set-alerts none", argumentCount(1, 1),
+		func(cmd *cobra.Command, args []string) error {
+			if !slices.Contains(notifyValues, args[0]) {
+				return usageError(cmd, "%s: expected mail, webhook or none", args[0])
+			}
+			return a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+				if err := c.SetAlerts(ctx, args[0]); err != nil {
+					return err
+				}
+				a.notify("Your alerts: %s.", args[0])
+				return nil
+			})(cmd, args)
+		})
+	cmd.ValidArgs = notifyValues
+	return cmd
+}

@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/config"
+	"consort/shared/userapi"
+)
+
+func (a *App) siteStatusCommand() *cobra.Command {
+	cmd := command("status [SEARCH]", "Show which sites take jobs, and which code works where",
+		`Show the sites that you may use, or those whose name, title or tag contains SEARCH: their state, their planned downtimes,
+and the outcome of the tests of each code: passed, failed or differs. While the test of a code fails at a site, its jobs
+go to other sites.`,
+		"  consort site status\n  consort site status meudon -o json",
+		argumentCount(0, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			search, all := "", []userapi.SiteStatus{}
+			if len(args) > 0 {
+				search = args[0]
+			}
+			for cursor := ""; ; {
+				list, err := c.SiteStatus(ctx, search, cursor)
+				if err != nil {
+					return err
+				}
+				all = append(all, list.Sites...)
+				if list.Next <= cursor {
+					break
+				}
+				cursor = list.Next
+			}
+			if a.output == jsonFormat {
+				return a.printJSON(all)
+			}
+			return a.printSiteStatus(all)
+		}))
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	return cmd
+}
+
+func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
+	var sites, tests [][]string
+	for _, s := range all {
+		var slots, failures, downtime string
+		if s.Total.Slots > 0 {
+			slots = fmt.Sprintf("%d of %d", s.Free.Slots, s.Total.Slots)
+		}
+		if s.Activity != nil {
+			ended, failed := s.Activity.Sums()
+			failures = fmt.Sprintf("%d of %d", failed, ended)
+		}
+		if len(s.Downtimes) > 0 {
+			downtime = downtimeText(s.Downtimes[0])
+		}
+		sites = append(sites, []string{s.Name, s.State, slots, failures, s.Reason, downtime})
+		for _, code := range s.Codes {
+			outcome := cmp.Or(code.Outcome, "not tested")
+			if !code.Running.IsZero() && s.State != userapi.SiteOffline {
+				outcome += ", running"
+			}
+			if code.HasTests {
+				tests = append(tests, []string{
+					code.Name + "@" + code.Version, s.Name, outcome, timeText(code.Tested), code.Job, code.Message,
+				})
+			}
+		}
+	}
+	err := a.printTable([]string{"SITE", "STATE", "FREE SLOTS", "FAILED IN 24 H", "REASON", "NEXT DOWNTIME"}, sites)
+	if err != nil || len(tests) == 0 {
+		return err
+	}
+	if _, err := fmt.Fprintln(a.Out); err != nil {
+		return err
+	}
+	return a.printTable([]string{"CODE", "SITE", "TEST", "TESTED (UTC)", "JOB", "MESSAGE"}, tests)
+}
+
+func downtimeText(d userapi.Downtime) string {
+	return fmt.Sprintf("from %s to %s UTC: %s", timeText(d.Start), timeText(d.End), d.Reason)
+}
+
+func (a *App) siteTestCommand() *cobra.Command {
+	cmd := command("test NAME", "Run the tests of all codes at a site again",
+		`Run the tests of all codes at a site again, for example after a repair. "consort site status" shows the outcomes.
+Operators and the administrators of the site can do this.`,
+		"  consort site test meudon",
+		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			if err := c.RunTests(ctx, args[0]); err != nil {
+				return err
+			}
+			a.notify("%s runs its tests again. See: consort site status %[1]s", args[0])
+			return nil
+		}))
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	return cmd
+}
+
+func (a *App) siteDowntimeCommand() *cobra.Command {
+	var start, end, reason string
+	var cancel bool
+	cmd := command("downtime NAME", "Plan or cancel a downtime of a site",
+		`Plan a downtime of a site. Before it, the site takes only jobs whose run limit ends in time, and during it none. Users
+read the times and the reason in advance. Times are in UTC, unless they have an offset such as +01:00.
+
+To change a downtime, give its start again. --cancel removes one, also if it has begun. Operators and the administrators
+of the site can do this.`,
+		`  consort site downtime meudon --start 2030-01-05T06:00 --end 2030-01-05T18:00 --reason "Upgrade of Slurm"
+  consort site downtime meudon --end 2h --reason "New switch"
+  consort site downtime meudon --cancel`,
+		argumentCount(1, 1), nil)
+	cmd.RunE = a.withClient(func(ctx context.Context, c *userapi.Client, args []string) (err error) {
+		d := userapi.Downtime{Reason: reason}
+		if d.Start, err = flagFuture(cmd, "start", start, time.Now()); err != nil {
+			return err
+		}
+		if cancel {
+			if end+reason != "" {
+				return usageError(cmd, "--cancel cannot be used with --end or --reason")
+			}
+			if err = c.CancelDowntime(ctx, args[0], d.Start); err == nil {
+				a.notify("The downtime of %s is cancelled.", args[0])
+			}
+			return err
+		}
+		if end == "" || reason == "" {
+			return usageError(cmd, "a downtime needs --end and --reason")
+		}
+		d.Start = cmp.Or(d.Start, time.Now().Truncate(time.Minute))
+		if d.End, err = flagFuture(cmd, "end", end, d.Start); err != nil {
+			return err
+		}
+		if err = c.PlanDowntime(ctx, args[0], d); err == nil {
+			a.notify("%s has a planned downtime %s", args[0], downtimeText(d))
+		}
+		return err
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&start, "start", "", "`time` of the start, or how long until then, such as 2d (default: now)")
+	flags.StringVar(&end, "end", "", "`time` of the end, or the length, such as 12h")
+	flags.StringVar(&reason, "reason", "", "`text` for users")
+	flags.BoolVar(&cancel, "cancel", false, "remove the downtime; if the site has several, --start chooses it")
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	return cmd
+}
+
+// flagFuture reads a flag that is a time, or a duration after another time. It is zero without a text.
+func flagFuture(cmd *cobra.Command, flag, text string, from time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	t, err := userapi.ParseTimeOrAge(text, from)
+	if err != nil {
+		return t, usageError(cmd, "--%s %s: expected a time such as 2030-01-31T12:00, or a duration such as 12h", flag, text)
+	}
+	if wait, err := config.ParseDuration(text); err == nil && t.Equal(from.Add(-wait.Std())) { // it was read as an age
+		return from.Add(wait.Std()), nil
+	}
+	return t, nil
+}

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"consort/shared/usagetext"
+	"consort/shared/userapi"
+)
+
+const csvFormat outputFormat = "csv"
+
+// formatOrCSV is the value of --output for a command that can also write CSV.
+type formatOrCSV struct{ *outputFormat }
+
+func (f formatOrCSV) Set(s string) error {
+	if s == string(csvFormat) {
+		*f.outputFormat = csvFormat
+	} else if f.outputFormat.Set(s) != nil {
+		return fmt.Errorf("unknown format %q; use table, json or csv", s)
+	}
+	return nil
+}
+
+// addSumFlags adds the flags of usage that ask for sums.
+func (a *App) addSumFlags(cmd *cobra.Command, q *userapi.UsageQuery) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&q.By, "by", nil, "sum by these `names`: month, user, group, code, site")
+	flags.StringVar(&q.After, "after", "", "with --by: from the beginning of this `month` on, such as 2026-01-01")
+	flags.StringVar(&q.Before, "before", "", "with --by: until the beginning of this `month`")
+	flags.StringVar(&q.User, "user", "", "with --by: only of this `user`; the same as NAME")
+	flags.StringVar(&q.Group, "group", "", "with --by: only of this `group`")
+	flags.StringVar(&q.Code, "code", "", "with --by: only of this `code`")
+	flags.StringVar(&q.Site, "site", "", "with --by: only at this `site`")
+	flags.VarP(formatOrCSV{&a.output}, "output", "o", "`format` of the output: table or json; with --by also csv")
+	must(cmd.RegisterFlagCompletionFunc("output", fixedWords("table", "json", "csv")))
+	must(cmd.RegisterFlagCompletionFunc("by", fixedWords("month", "user", "group", "code", "site")))
+}
+
+// checkSumFlags refuses flags that would be ignored, and takes the user from the arguments.
+func (a *App) checkSumFlags(cmd *cobra.Command, q *userapi.UsageQuery, args []string) error {
+	switch {
+	case len(q.By) == 0 && (len(q.Values()) > 0 || a.output == csvFormat || cmd.Flags().Changed("by")):
+		return usageError(cmd, "sums need --by, with some of month, user, group, code and site")
+	case len(args) > 0 && q.User != "":
+		return usageError(cmd, "NAME and --user cannot be used together")
+	case len(args) > 0:
+		q.User = args[0]
+	}
+	return nil
+}
+
+func (a *App) printSums(ctx context.Context, c *userapi.Client, q userapi.UsageQuery) error {
+	sums, err := c.UsageSums(ctx, q)
+	if err != nil {
+		return err
+	}
+	a.warnAll(sums.Notes)
+	switch a.output {
+	case jsonFormat:
+		return a.printJSON(sums)
+	case csvFormat:
+		return usagetext.WriteCSV(a.Out, sums)
+	}
+	if len(sums.Rows) == 0 {
+		a.notify("No job that has ended matches, among %s.", sums.Of)
+		return nil
+	}
+
+	var rows [][]string
+	for _, r := range sums.Rows {
+		rows = append(rows, append(usagetext.Names(&r, sums.By), useCells(&r.Use)...))
+	}
+	total := slices.Concat([]string{"(total)"}, make([]string, len(sums.By)-1), useCells(&sums.Total))
+	heading := append(strings.Fields(strings.ToUpper(strings.Join(sums.By, " "))), useHeadings...)
+	defer a.notify("\nOf %s. USED is the CPU time as a share of the core hours.\n%s", sums.Of, sums.Method)
+	return a.printTable(heading, append(rows, total))
+}
+
+var useHeadings = []string{"JOBS", "ATTEMPTS", "CORE HOURS", "USED", "GPU HOURS", "ENERGY", "CO2E"}
+
+func useCells(u *userapi.Use) []string {
+	return []string{
+		strconv.FormatInt(u.Jobs, 10), strconv.FormatInt(u.Attempts, 10), usagetext.Hours(u.CoreHours), usagetext.Share(u),
+		usagetext.Hours(u.GPUHours), usagetext.Energy(u), usagetext.CO2e(u),
+	}
+}
+
+func (a *App) provFootprintCommand() *cobra.Command {
+	var alone bool
+	cmd := command("footprint JOB|JOB/RESULT|FILE", "Show the core hours, energy and CO2e behind a result",
+		`Sum the core hours of all jobs from which a job, a result or a file on your disk was made, with their failed attempts.
+Each job counts once, and in full. Energy and CO2e are estimated from the factors that the sites stated.`,
+		"  consort prov footprint ./figure.png\n  consort prov footprint j01ke5nz --alone -o json",
+		argumentCount(1, 1), a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
+			nodes, err := a.findNodes(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			node := nodes[max(0, slices.IndexFunc(nodes, func(id string) bool { return strings.HasPrefix(id, "ent:j") }))]
+			if len(nodes) > 1 {
+				a.notify("%d files have this content. This is the footprint of %s.", len(nodes), node)
+			}
+			f, err := c.Footprint(ctx, node, alone)
+			if err != nil {
+				return adviseNotFound(err, args[0])
+			}
+			a.warnAll(f.Notes)
+			if a.output == jsonFormat {
+				return a.printJSON(f)
+			}
+			var rows [][]string
+			for _, p := range f.Parts {
+				rows = append(rows, slices.Concat([]string{p.Site}, useCells(&p.Use), []string{usagetext.Factors(p.Factors)}))
+			}
+			rows = append(rows, append([]string{"(total)"}, useCells(&f.Total)...))
+			heading := slices.Concat([]string{"SITE"}, useHeadings, []string{"FACTORS"})
+			return errors.Join(a.printTable(heading, rows), a.printLines(f.Method))
+		}))
+	cmd.Flags().BoolVar(&alone, "alone", false, "only this job, or the job that made this file")
+	cmd.ValidArgsFunction = a.completeJobs()
+	return cmd
+}

@@ -1,0 +1,163 @@
+package adminpage
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/attention"
+	"consort/coordinator/state"
+	"consort/shared/userapi"
+	"consort/shared/uws"
+)
+
+// shownLines is how many lines the page has, unless its user asks for all.
+const shownLines = 5
+
+// overview is the content of the page.
+type overview struct {
+	Head page.AdminHead
+	Root string
+
+	Heading string
+	Lines   []line
+	More    int64 // lines that are not shown
+	Checked string
+
+	Federation *federation // nil for the administrator of a site
+	Changes    []change
+	HasAccount bool
+	Alerts     []choice
+}
+
+type line struct {
+	State, Urgency, Title, Effect, Action, URL string
+	Site, SiteURL                              string
+	First                                      bool
+}
+
+type federation struct {
+	State, Answering, Reserve string
+	Nodes                     []node
+	Files                     string
+	LastBackup                time.Time
+
+	Running, Waiting, Held int64
+	WaitingSince           time.Time
+	Sites                  []count
+	Cores, FreeCores       int64
+}
+
+type node struct{ ID, Role, Version, State, Free string }
+
+type count struct {
+	State, Word string
+	Number      int64
+}
+
+type change struct {
+	Time time.Time
+	Text string
+}
+
+type choice struct {
+	Value, Title string
+	Selected     bool
+}
+
+func newOverview(found *attention.Overview, root string, all bool) *overview {
+	o := &overview{Root: root, Checked: strings.Join(found.Checked, ", ")}
+	lines := found.Attention
+	switch len(lines) {
+	case 0:
+		o.Heading = "Nothing needs your attention"
+	case 1:
+		o.Heading = "1 thing needs your attention"
+	default:
+		o.Heading = page.Number(int64(len(lines))) + " things need your attention"
+	}
+	if !all && len(lines) > shownLines {
+		lines, o.More = lines[:shownLines], int64(len(lines)-shownLines)
+	}
+	for i, l := range lines {
+		shown := line{
+			State: "warn", Urgency: "Soon", Title: strings.TrimSuffix(page.Sentence(l.Title), "."), Effect: l.Effect,
+			Action: l.Action, URL: root + l.Link, First: i == 0, Site: l.Site, SiteURL: root + "/site/" + l.Site,
+		}
+		if l.Urgency == userapi.Now {
+			shown.State, shown.Urgency = "bad", "Now"
+		}
+		o.Lines = append(o.Lines, shown)
+	}
+	for _, c := range alertChoices {
+		c.Selected = c.Value == found.Alerts
+		o.Alerts = append(o.Alerts, c)
+	}
+	if found.Federation != nil {
+		o.Federation = newFederation(found.Federation)
+	}
+	return o
+}
+
+func newFederation(all *attention.Federation) *federation {
+	jobs := func(p uws.Phase) int64 { return int64(all.Jobs[string(p)]) }
+	f := &federation{
+		LastBackup: all.LastBackup, WaitingSince: all.WaitingSince,
+		Running: jobs(uws.Executing), Waiting: jobs(uws.Queued), Held: jobs(uws.Held),
+		Cores: int64(all.Sites.Cores), FreeCores: int64(all.Sites.FreeCores),
+		Sites: []count{{"ok", "online", int64(all.Sites.Online)}},
+		Files: "They are not counted yet.",
+	}
+	for _, c := range []count{
+		{"bad", "offline", int64(all.Sites.Offline)}, {"warn", "blocked", int64(all.Sites.Blocked)},
+		{"off", "paused", int64(all.Sites.Paused)},
+	} {
+		if c.Number > 0 {
+			f.Sites = append(f.Sites, c)
+		}
+	}
+	if files := all.Cluster.Files; files != nil {
+		f.Files = page.Number(int64(files.Total)) + " with " + page.Bytes(files.Bytes)
+	}
+	f.addNodes(all.Cluster.Nodes)
+	return f
+}
+
+func (f *federation) addNodes(nodes []userapi.Node) {
+	answering, voters, votes := 0, 0, 0
+	for _, n := range nodes {
+		row := node{ID: n.ID, Role: "Joining", Version: n.Version, State: "Silent"}
+		if n.Voter {
+			row.Role = "Follower"
+			voters++
+		}
+		if n.Leader {
+			row.Role = "Leader"
+		}
+		if n.Reachable {
+			row.State, row.Free = "Answers", page.Bytes(int64(n.Free))
+			answering++
+		}
+		if n.Reachable && n.Voter {
+			votes++
+		}
+		f.Nodes = append(f.Nodes, row)
+	}
+	f.State, f.Answering = "ok", fmt.Sprintf("%d of %d answer.", answering, len(nodes))
+	if answering < len(nodes) {
+		f.State = "bad"
+	}
+	f.Reserve = "None can fail without harm."
+	if spare := votes - (voters/2 + 1); spare > 0 {
+		f.Reserve = fmt.Sprintf("%d can fail without harm.", spare)
+	}
+}
+
+func (o *overview) addChanges(entries []*state.AuditEntry) {
+	for _, e := range entries {
+		text := strings.TrimSpace(fmt.Sprintf("%s: %s %s %s", cmp.Or(e.By, "anonymous"), e.Action, e.Kind, e.Name))
+		o.Changes = append(o.Changes, change{time.UnixMicro(e.TimeUs), text})
+	}
+}

@@ -1,0 +1,33 @@
+package jobpage
+
+import (
+	"consort/coordinator/api/page"
+	"consort/coordinator/usage"
+	"consort/shared/usagetext"
+)
+
+// useFact is what all attempts of a job have used.
+type useFact struct {
+	page.Use
+	HasGPUs    bool
+	Factors    []string // of each site
+	LineageURL string
+}
+
+// useFact returns nil if nothing is counted yet. A job that has reused results has only a lineage.
+func (v *jobView) useFact(d *jobData) *useFact {
+	var sum usage.Footprint
+	sum.Add(d.attempts)
+	footprint := sum.View()
+	if len(footprint.Parts) == 0 && d.ReusedFrom == "" {
+		return nil
+	}
+	f := &useFact{
+		Use: page.NewUse(footprint.Total), HasGPUs: footprint.Total.GPUHours > 0,
+		LineageURL: v.path("usage", "footprint") + "?job=" + d.Id,
+	}
+	for _, part := range footprint.Parts {
+		f.Factors = append(f.Factors, part.Site+": "+usagetext.Factors(part.Factors))
+	}
+	return f
+}

@@ -1,0 +1,63 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"consort/coordinator/attention"
+	"consort/coordinator/auth"
+	"consort/shared/userapi"
+)
+
+// buildAttention creates the service that finds what needs attention.
+func (s *Server) buildAttention(guard *auth.Guard) {
+	s.attention = attention.New(attention.Config{
+		Log: s.log, State: s.state, Guard: guard, Nodes: s.nodes, Presence: s.presence, Attempts: s.endedAttempts,
+		Notices: s.notices, Logger: s.cfg.Logger.With("part", "attention"), Checks: s.checks(),
+		Certificates: s.certificates, Now: s.log.now,
+		HasLeader: func() bool { return s.replica.Status().LeaderID != "" },
+	})
+	s.registry.MustRegister(s.attention.Metrics()...)
+	s.registry.MustRegister(s.notices.Metrics()...)
+}
+
+// checks returns the checks of other services.
+func (s *Server) checks() []attention.Check {
+	return []attention.Check{
+		{Name: "time", Find: s.checkTime},
+		{Name: "budgets", Find: s.usage.Attention},
+	}
+}
+
+func (s *Server) checkTime(context.Context) ([]userapi.Attention, error) {
+	notice := s.notice()
+	if notice == "" {
+		return nil, nil
+	}
+	return []userapi.Attention{{
+		Kind: "time", Urgency: userapi.Soon, Title: notice, Link: "/help/operators/troubleshooting#wrong-clock",
+		Effect: "If the time is wrong, jobs are then archived too early.",
+		Action: "Check the clocks of the nodes, unless the cluster was off for that long.",
+	}}, nil
+}
+
+// ownLines returns what needs attention and only this node knows. It sends that to the others.
+func (s *Server) ownLines() []userapi.Attention {
+	lines := attention.CertificateLines(s.identity.Node, s.certificates(), s.cfg.WallClock())
+	if free, problem := s.disk(); problem == "" {
+		lines = append(lines, s.diskTrend.Lines(s.identity.Node, free, time.Now())...)
+	}
+	return append(lines, s.notices.Attention()...)
+}
+
+func (s *Server) certificates() []attention.Certificate {
+	all := []attention.Certificate{
+		{Name: attention.CertificateNode, End: s.nodeIdentity.End()}, {Name: attention.CertificateAuthority, End: s.ca.End()},
+	}
+	if s.tls != nil {
+		if served, err := s.tls.GetCertificate(nil); err == nil {
+			all = append(all, attention.Certificate{Name: attention.CertificateHTTPS, End: served.Leaf.NotAfter})
+		}
+	}
+	return all
+}

@@ -1,0 +1,160 @@
+package attention
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+const (
+	// manyFailures is how many jobs of a code must fail in a row because of a site. One job can have bad luck.
+	manyFailures = 3
+	// forgetAfter is how long the last failure counts.
+	forgetAfter = day
+)
+
+// Attempts learns from the ends of attempts. All nodes see them, so a new leader knows the same. Only the leader counts
+// them, so that the sum of the nodes' metrics is right.
+type Attempts struct {
+	counting atomic.Bool
+	ended    *prometheus.CounterVec
+	failures *prometheus.CounterVec
+	stages   *prometheus.HistogramVec
+
+	mu      sync.Mutex
+	streaks map[codeAtSite]*streak
+}
+
+type codeAtSite struct{ site, code string }
+
+// streak has the failures of a code at a site since the code last ran there.
+type streak struct {
+	jobs     []string // the first manyFailures
+	software bool     // the site could not provide the software
+	message  string   // of the last failure
+	first    time.Time
+	last     time.Time
+}
+
+// classes are the values of the label class. Agents can send others.
+var classes = []definition.Class{
+	definition.ClassUser, definition.ClassDefinition, definition.ClassSiteTransient, definition.ClassSiteConfig,
+	definition.ClassTransfer, definition.ClassPreempted, definition.ClassLost, definition.ClassQuota,
+	definition.ClassRunLimit, otherClass,
+}
+
+const otherClass = "other"
+
+// NewAttempts returns an Attempts that has seen nothing.
+func NewAttempts() *Attempts {
+	a := &Attempts{
+		streaks: map[codeAtSite]*streak{},
+		ended: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consort_attempts_total",
+			Help: "Attempts that ended while this node was the leader."}, []string{"outcome"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consort_attempt_failures_total",
+			Help: "Attempts that failed or were lost while this node was the leader."}, []string{"class"}),
+		stages: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "consort_attempt_stage_seconds",
+			Help:    "Time that ended attempts spent in each stage.",
+			Buckets: []float64{0.1, 1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 24 * 3600, 7 * 24 * 3600}}, []string{"stage"}),
+	}
+	// Prometheus sees an increase only in a series that existed before.
+	for _, outcome := range []string{
+		state.AttemptCommitted, state.AttemptFailed, state.AttemptLost, state.AttemptCancelled, state.AttemptReturned,
+	} {
+		a.ended.WithLabelValues(outcome)
+	}
+	for _, class := range classes {
+		a.failures.WithLabelValues(string(class))
+	}
+	for _, stage := range []string{
+		state.StageWaiting, state.StageStaging, state.StageBatch, state.StageRunning, state.StageUpload,
+	} {
+		a.stages.WithLabelValues(stage)
+	}
+	return a
+}
+
+// Ended takes an attempt of a code that has ended. It does not block.
+func (a *Attempts) Ended(code string, ended *state.Attempt) {
+	if a.counting.Load() {
+		a.count(ended)
+	}
+	class, at := definition.Class(ended.Class), codeAtSite{ended.Site, code}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case ended.State == state.AttemptFailed && state.IsFaultOfSite(class):
+		if a.streaks[at] == nil {
+			a.streaks[at] = &streak{first: time.UnixMicro(ended.ClosedUs)}
+		}
+		a.streaks[at].add(ended)
+	case ended.State == state.AttemptCommitted, ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
+		(class == definition.ClassUser || class == definition.ClassDefinition):
+		delete(a.streaks, at) // the site has done its part
+	}
+}
+
+func (a *Attempts) count(ended *state.Attempt) {
+	a.ended.WithLabelValues(ended.State).Inc()
+	if ended.State == state.AttemptFailed || ended.State == state.AttemptLost {
+		class := ended.Class
+		if !slices.Contains(classes, definition.Class(class)) {
+			class = otherClass
+		}
+		a.failures.WithLabelValues(class).Inc()
+	}
+	for _, stage := range state.Stages(new(state.Job), []*state.Attempt{ended})[0] {
+		a.stages.WithLabelValues(stage.Name).Observe(float64(stage.ToUs-stage.FromUs) / 1e6)
+	}
+}
+
+func (s *streak) add(failed *state.Attempt) {
+	if len(s.jobs) < manyFailures && !slices.Contains(s.jobs, failed.Job) {
+		s.jobs = append(s.jobs, failed.Job)
+	}
+	s.last = time.UnixMicro(failed.ClosedUs)
+	if isSoftware := strings.HasPrefix(failed.Message, siteapi.SoftwareFailure(failed.Site)); isSoftware || !s.software {
+		s.software, s.message = isSoftware, oneLine(failed.Message)
+	}
+}
+
+// lines returns the lines about failures, by site. It forgets old failures.
+func (a *Attempts) lines(now time.Time) map[string][]userapi.Attention {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.DeleteFunc(a.streaks, func(_ codeAtSite, s *streak) bool { return now.Sub(s.last) > forgetAfter })
+	bySite := map[string][]userapi.Attention{}
+	for at, s := range a.streaks {
+		if s.software || len(s.jobs) == manyFailures {
+			bySite[at.site] = append(bySite[at.site], s.line(at))
+		}
+	}
+	return bySite
+}
+
+func (s *streak) line(at codeAtSite) userapi.Attention {
+	line := userapi.Attention{
+		Kind: kindSiteFailing, Urgency: userapi.Now, Site: at.site, Code: at.code, Link: help + "jobs-fail-at-a-site",
+		Title: fmt.Sprintf("jobs of %s fail at site %s", at.code, at.site),
+		Effect: fmt.Sprintf("Since %s, its jobs fail there; those that may retry go to other sites. The last error: %s",
+			dateText(s.first), s.message),
+		Action: fmt.Sprintf(`At the site, run "consort-agent doctor". Until it is repaired: "consort site drain %s".`,
+			at.site),
+	}
+	if s.software {
+		line.Kind = kindSiteSoftware
+		line.Title = fmt.Sprintf("the software of %s is broken at site %s", at.code, at.site)
+	}
+	return line
+}

@@ -1,0 +1,3 @@
+// Package attentiontest tests package attention in whole coordinators, and the files for Prometheus and Grafana. It has
+// only tests.
+package attentiontest

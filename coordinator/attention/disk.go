@@ -1,0 +1,56 @@
+package attention
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"consort/shared/userapi"
+)
+
+const (
+	kindDiskTrend = "disk-trend"
+
+	day         = 24 * time.Hour
+	sampleEvery = time.Hour
+	// trendOver is how far the trend looks back, and ahead. It needs at least a day, because files come and expire.
+	trendOver = 7 * day
+)
+
+// DiskTrend predicts when the disk of a node is full. The zero value is ready, and safe for concurrent use.
+type DiskTrend struct {
+	mu      sync.Mutex
+	samples []diskSample // the oldest first
+}
+
+type diskSample struct {
+	time time.Time
+	free uint64
+}
+
+// Lines takes the free bytes of the node, and returns a line if they last for less than a week.
+func (d *DiskTrend) Lines(node string, free uint64, now time.Time) []userapi.Attention {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.samples = slices.DeleteFunc(d.samples, func(s diskSample) bool { return now.Sub(s.time) > trendOver })
+	if len(d.samples) == 0 || now.Sub(d.samples[len(d.samples)-1].time) >= sampleEvery {
+		d.samples = append(d.samples, diskSample{now, free})
+	}
+	first := d.samples[0]
+	if now.Sub(first.time) < day || first.free <= free {
+		return nil
+	}
+	perDay := float64(first.free-free) * float64(day) / float64(now.Sub(first.time))
+	days := float64(free) / perDay
+	if days >= float64(trendOver/day) {
+		return nil
+	}
+	return []userapi.Attention{{
+		Kind: kindDiskTrend, Urgency: userapi.Soon, Node: node, Link: "/help/operators/disk#free-disk-space",
+		Title: fmt.Sprintf("the disk of node %s will be full in about %s", node, roughly(time.Duration(days*float64(day)))),
+		Effect: fmt.Sprintf("It has %.1f GiB free, and loses %.1f GiB a day. Then it takes no new jobs and files.",
+			float64(free)/(1<<30), perDay/(1<<30)),
+		Action: "Enlarge the disk, delete jobs, or lower the limits of users.",
+	}}
+}

@@ -1,0 +1,151 @@
+package attention
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"consort/coordinator/sites"
+	"consort/coordinator/state"
+	"consort/shared/siteapi"
+	"consort/shared/userapi"
+)
+
+// SiteCounts counts the sites that are enrolled and not revoked. Each is in one state.
+type SiteCounts struct {
+	Online  int // and takes jobs
+	Blocked int // online, but takes no jobs because of a problem
+	Paused  int // takes no jobs on purpose
+	Offline int
+
+	Cores, FreeCores int // of the sites that take jobs
+}
+
+// checkSites returns the lines of all sites, and counts them.
+func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, err error) {
+	var all []*state.Site
+	err = s.cfg.State.View(func(v *state.View) (err error) {
+		all, err = v.Sites()
+		return err
+	})
+	failing := s.cfg.Attempts.lines(s.cfg.Now())
+	for _, site := range all {
+		if site.EnrolledUs == 0 || site.RevokedUs > 0 {
+			continue
+		}
+		status := s.cfg.Presence.Status(site.Name)
+		paused := s.isPaused(site, &status)
+		switch {
+		case paused:
+			counts.Paused++
+		case !status.Online:
+			counts.Offline++
+		case status.Problem != "":
+			counts.Blocked++
+		default:
+			counts.Online++
+			counts.Cores += status.Total.Cores
+			counts.FreeCores += status.Free.Cores
+		}
+
+		if !status.Online {
+			lines = append(lines, s.offlineLines(site, paused)...)
+		} else if !paused {
+			lines = append(lines, blockedLines(site.Name, &status)...)
+		}
+		if !paused {
+			lines = append(lines, failing[site.Name]...)
+			lines = append(lines, testLines(site)...)
+		}
+	}
+	return lines, counts, err
+}
+
+// isPaused reports whether a site takes no jobs on purpose.
+func (s *Service) isPaused(site *state.Site, status *sites.Status) bool {
+	return site.ClosedUs > 0 || strings.HasPrefix(status.Problem, siteapi.ProblemDrained) || s.isInDowntime(site)
+}
+
+func (s *Service) isInDowntime(site *state.Site) bool {
+	return site.DowntimeAt(s.cfg.Now().UnixMicro()) != nil
+}
+
+// offlineLines returns the line of a site that is not online, if it needs one. A paused site needs it only if jobs are
+// there, and never in a planned downtime.
+func (s *Service) offlineLines(site *state.Site, paused bool) []userapi.Attention {
+	silence, offline := s.cfg.Presence.Offline(site.Name, s.cfg.Now().Sub(time.UnixMicro(site.EnrolledUs)))
+	if !offline || s.isInDowntime(site) {
+		return nil
+	}
+	jobs := len(s.cfg.State.OpenAttempts(site.Name))
+	if paused && jobs == 0 {
+		return nil
+	}
+	effect := "No job was there."
+	if jobs == 1 {
+		effect = "1 job was there, and waits for it."
+	} else if jobs > 1 {
+		effect = fmt.Sprintf("%d jobs were there, and wait for it.", jobs)
+	}
+	return []userapi.Attention{{
+		Kind: kindSiteOffline, Urgency: userapi.Now, Site: site.Name, Link: help + "a-site-does-not-answer",
+		Title:  fmt.Sprintf("site %s has not answered for %s", site.Name, roughly(silence)),
+		Effect: effect + " " + goElsewhere,
+		Action: `At the site, run "consort-agent status", and start the agent.`,
+	}}
+}
+
+const goElsewhere = "New jobs go to other sites, or wait if no other site can run them."
+
+// blockedLines returns the line of an online site that refuses all jobs or some.
+func blockedLines(site string, status *sites.Status) []userapi.Attention {
+	line := userapi.Attention{
+		Kind: kindSiteBlocked, Urgency: userapi.Now, Site: site, Link: help + "a-site-takes-no-jobs",
+		Effect: goElsewhere, Action: `At the site, run "consort-agent doctor".`,
+	}
+	switch {
+	case status.Problem == siteapi.ProblemDiskFull:
+		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)
+		line.Action = "At the site, make room in the folders state and work of the agent."
+	case status.Problem != "":
+		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
+	case len(status.BlockedRules) > 0:
+		line.Urgency = userapi.Soon
+		line.Title = fmt.Sprintf("site %s refuses some jobs: %s", site, oneLine(status.BlockedRules[0]))
+	default:
+		return nil
+	}
+	return []userapi.Attention{line}
+}
+
+// testLines returns a line for each code whose test has not passed at a site.
+func testLines(site *state.Site) (lines []userapi.Attention) {
+	add := func(ref, urgency, verb, effect string) {
+		code, version, _ := strings.Cut(ref, "@")
+		lines = append(lines, userapi.Attention{
+			Kind: kindSiteTest, Urgency: urgency, Site: site.Name, Code: code, Link: "/sites?q=" + site.Name,
+			Title: fmt.Sprintf("the test of %s %s %s at site %s", code, version, verb, site.Name), Effect: effect,
+			Action: fmt.Sprintf(`"consort site status %s" has the reason. After a repair: "consort site test %[1]s".`,
+				site.Name),
+		})
+	}
+	for _, ref := range site.FailedTests {
+		add(ref, userapi.Now, "fails",
+			"Its jobs go to other sites. If there is none, they run there, and their users are warned.")
+	}
+	for _, ref := range site.DifferingTests {
+		add(ref, userapi.Soon, "differs",
+			"It returns other values than its author expects. Jobs run there, and their users are warned.")
+	}
+	return lines
+}
+
+// oneLine returns the start of a text from a site, without line breaks.
+func oneLine(text string) string {
+	const most = 300 // characters
+	text = strings.Join(strings.Fields(text), " ")
+	if letters := []rune(text); len(letters) > most {
+		return string(letters[:most]) + "…"
+	}
+	return text
+}

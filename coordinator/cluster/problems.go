@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"fmt"
+
+	"consort/shared/userapi"
+)
+
+// Kinds of the problems of nodes and files.
+const (
+	KindLeader      = "leader"
+	KindVoters      = "voters"
+	KindState       = "state"
+	KindLevel       = "level"
+	KindNode        = "node"
+	KindDisk        = "disk"
+	KindStore       = "store"
+	KindFilesLost   = "files-lost"
+	KindFilesAway   = "files-away"
+	KindFilesUnsafe = "files-unsafe"
+)
+
+const help = "/help/operators/troubleshooting#"
+
+func (s *Service) clusterProblems(nodes []node, leader string) (problems []userapi.Attention) {
+	voters, reachable := countVoters(nodes)
+	if leader == "" {
+		problems = append(problems, userapi.Attention{
+			Kind: KindLeader, Urgency: userapi.Now, Link: help + "no-leader",
+			Title:  fmt.Sprintf("there is no leader: %d of %d voters answer, and %d are needed", reachable, voters, voters/2+1),
+			Effect: "Users get no answers, and no job starts. Running jobs continue.",
+			Action: "Start the other nodes, or repair their network.",
+		})
+	}
+	if voters > 0 && voters%2 == 0 {
+		problems = append(problems, userapi.Attention{
+			Kind: KindVoters, Urgency: userapi.Soon, Link: help + "even-number-of-voters",
+			Title:  fmt.Sprintf("%d voters survive no more failures than %d; add or remove a node", voters, voters-1),
+			Effect: "The cluster stops when half of its nodes fail.",
+			Action: `Run "consort cluster invite" or "consort cluster remove".`,
+		})
+	}
+	for _, id := range s.differing() {
+		problems = append(problems, userapi.Attention{
+			Kind: KindState, Urgency: userapi.Now, Node: id, Link: help + "another-state",
+			Title: fmt.Sprintf(
+				`node %s had another state than the others at the last comparison; run "consort cluster verify"`, id),
+			Effect: "It can give wrong answers.",
+			Action: "Stop the node, and replace it.",
+		})
+	}
+	if level, err := commonLevel(nodes); err == nil && level > s.cfg.State.Level() {
+		problems = append(problems, userapi.Attention{
+			Kind: KindLevel, Urgency: userapi.Soon, Link: "/help/operators/upgrade",
+			Title: fmt.Sprintf(
+				`all nodes know feature level %d; it begins within a day, or with "consort cluster upgrade"`, level),
+			Effect: "Until then, the new features are refused. Afterwards you cannot go back to the old version.",
+			Action: "Check that the new version works for you.",
+		})
+	}
+	return problems
+}
+
+func nodeProblems(nodes []node) (problems []userapi.Attention) {
+	for _, n := range nodes {
+		problem := n.problem()
+		if problem == "" {
+			continue
+		}
+		line := userapi.Attention{
+			Kind: KindNode, Urgency: userapi.Now, Node: n.ID, Link: help + "problems-of-a-cluster",
+			Title:  fmt.Sprintf("node %s at %s: %s", n.ID, n.Address, problem),
+			Effect: "It cannot lead, so the cluster survives fewer failures.",
+			Action: "Read the end of its log.",
+		}
+		switch {
+		case !n.reachable:
+			line.Action, line.Link = "Start it, or read the end of its log.", help+"a-node-does-not-answer"
+		case !n.Voter:
+			line.Urgency, line.Link = userapi.Soon, help+"a-node-has-not-caught-up"
+			line.Action = "Wait. If this lasts for an hour, read its log."
+		case problem == n.DiskProblem:
+			line.Kind, line.Link = KindDisk, help+"full-disk"
+			line.Effect, line.Action = "It takes no new jobs and files.", "Make room on its disk, or delete jobs."
+		}
+		problems = append(problems, line)
+	}
+	return problems
+}
+
+func (s *Service) fileProblems(nodes []node, files *userapi.Files) (problems []userapi.Attention) {
+	for _, n := range nodes {
+		add := func(title string) {
+			problems = append(problems, userapi.Attention{
+				Kind: KindStore, Urgency: userapi.Now, Node: n.ID, Title: title, Link: help + "files-are-not-safe",
+				Effect: "Uploads and downloads can fail there.", Action: "Check the file store, and [files] of that node.",
+			})
+		}
+		if n.reachable && n.StoreProblem != "" {
+			add("node " + n.ID + " " + n.StoreProblem)
+		}
+		if own := s.cfg.Files.String(); n.reachable && n.Store != own {
+			add(fmt.Sprintf("node %s has the file store %q, node %s has %q; make [files] the same",
+				n.ID, n.Store, s.cfg.Self.Id, own))
+		}
+	}
+	if files == nil {
+		return problems
+	}
+	add := func(count int, line userapi.Attention) {
+		if count > 0 {
+			line.Title = fmt.Sprintf("%s: %d", line.Title, count)
+			problems = append(problems, line)
+		}
+	}
+	add(files.Lost, userapi.Attention{
+		Kind: KindFilesLost, Urgency: userapi.Now, Link: help + "files-are-lost",
+		Title:  "files that are lost, without an intact copy",
+		Effect: "Users cannot download them, and jobs that need them are held.", Action: "Take them from a backup.",
+	})
+	add(files.Away, userapi.Attention{
+		Kind: KindFilesAway, Urgency: userapi.Now, Link: help + "files-are-not-safe",
+		Title:  "files that cannot be read at the moment",
+		Effect: "Downloads of them fail, and jobs that need them wait.", Action: "Bring back the nodes or the object store.",
+	})
+	add(files.Unsafe, userapi.Attention{
+		Kind: KindFilesUnsafe, Urgency: userapi.Soon, Link: help + "files-are-not-safe",
+		Title:  "files that are not safe, with only one copy within reach",
+		Effect: "One more failure can lose them.", Action: "Stop no further node until the copies are made.",
+	})
+	return problems
+}

@@ -1,0 +1,62 @@
+package scheduler
+
+import (
+	"maps"
+
+	"consort/coordinator/state"
+	"consort/coordinator/usage"
+)
+
+// The jobs of a disabled user are not in the queue, nor those of a group that has used up its budget for all sites. They
+// get their old places back when that is over.
+
+// whyStopped returns why no job of an owner can start, or "".
+func (s *Scheduler) whyStopped(owner string) string {
+	if s.cfg.State.Accounts().User(owner).GetDisabled() {
+		return "the account of its owner is disabled; the job waits until an operator enables the account again"
+	}
+	if over := s.overBudget(owner, "", s.month()); over != "" {
+		return over + "; the job waits until that period ends, or an operator raises the budget"
+	}
+	return ""
+}
+
+// overBudget says which budget for a site the group of an owner has used up, or is "". No site means all together.
+func (s *Scheduler) overBudget(owner, site string, month state.Month) string {
+	group, budget := s.cfg.State.Accounts().SpentBudget(owner, site, month)
+	if budget == nil {
+		return ""
+	}
+	return usage.UsedUpText(group, budget)
+}
+
+func (s *Scheduler) month() state.Month { return state.MonthOf(s.cfg.Now()) }
+
+// isStopped reports whether the jobs of an owner wait, and remembers that for reviewOwners. The caller holds mu.
+func (s *Scheduler) isStopped(owner string) bool {
+	stopped := s.whyStopped(owner) != ""
+	if _, known := s.stopped[owner]; stopped && !known {
+		s.stopped[owner] = false
+	}
+	return stopped
+}
+
+// reviewOwners updates the jobs of owners who were stopped, or are not any more. It reports whether jobs came back to
+// the queue.
+func (s *Scheduler) reviewOwners() bool {
+	accounts, before := s.cfg.State.Accounts(), s.stopped
+	s.rights, s.stopped = accounts.RightsVersion(), accounts.DisabledUsers()
+	for _, owner := range accounts.OwnersOverBudget(s.month()) {
+		s.stopped[owner] = true
+	}
+	if maps.Equal(before, s.stopped) {
+		return false
+	}
+	jobs := map[string]struct{}{}
+	s.eachQueued(func(j *state.ActiveJob) {
+		if all, some := before[j.Owner]; all != s.stopped[j.Owner] || some != all {
+			jobs[j.ID] = struct{}{}
+		}
+	})
+	return len(s.update(jobs)) > 0
+}

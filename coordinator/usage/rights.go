@@ -1,0 +1,81 @@
+package usage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/state"
+)
+
+// Rights say whose use somebody may see.
+type Rights struct {
+	All    bool
+	User   string   // the own name in the sums
+	Groups []string // their sums, but not those of each member
+	Sites  []string // all that ran there
+}
+
+// Rights returns whose use p may see.
+func (s *Service) Rights(p auth.Principal) (Rights, error) {
+	if err := s.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster); err != nil {
+		return Rights{}, err
+	}
+	user := s.State.Accounts().User(p.Owner())
+	r := Rights{
+		All:  s.Guard.Allow(p, auth.ReadUsage, auth.Cluster) == nil,
+		User: cmp.Or(p.Owner(), state.AnonymousUser),
+	}
+	if user.GetApplication() == "" { // the users of an application are strangers to each other
+		r.Groups = user.GetGroups()
+	}
+	for _, role := range user.GetRoles() {
+		if site, ok := strings.CutPrefix(role, state.RoleSiteAdmin); ok &&
+			s.Guard.Allow(p, auth.ReadUsage, auth.Site(site)) == nil {
+			r.Sites = append(r.Sites, site)
+		}
+	}
+	return r, nil
+}
+
+// part is some of the use that a report may have.
+type part struct {
+	only       state.Names
+	text       string
+	hidesCodes bool // that the caller may not read
+}
+
+// parts returns the use that p gets for a query. They can overlap. The use of groups is there only if the query is about
+// groups, and not about users.
+func (s *Service) parts(p auth.Principal, q *Query) (parts []part, err error) {
+	r, err := s.Rights(p)
+	if err != nil || r.All {
+		return []part{{only: q.Only, text: "all jobs"}}, err
+	}
+	add := func(d state.Dimension, name, text string) {
+		if only := q.Only; only[d] == "" || only[d] == name {
+			only[d] = name
+			parts = append(parts, part{only, text, d == state.OfGroup})
+		}
+	}
+	for _, site := range r.Sites {
+		add(state.OfSite, site, "the jobs at "+site)
+	}
+	group, user, code := q.Only[state.OfGroup], q.Only[state.OfUser], q.Only[state.OfCode]
+	if len(parts) == 0 && (user != "" && user != r.User || user == "" && group != "" && !slices.Contains(r.Groups, group)) {
+		return nil, fmt.Errorf("%w: you can see the use of yourself, your groups and your sites", auth.ErrForbidden)
+	}
+	add(state.OfUser, r.User, "your jobs")
+	if q.names(state.OfGroup) && !q.names(state.OfUser) && (code == "" || s.mayRead(p, code)) {
+		for _, group := range r.Groups {
+			add(state.OfGroup, group, "the jobs of the group "+group)
+		}
+	}
+	return parts, nil
+}
+
+func (s *Service) mayRead(p auth.Principal, code string) bool {
+	return s.Guard.Allow(p, auth.ReadDefinition, auth.Definition(code)) == nil
+}

@@ -1,0 +1,7 @@
+//go:build !unix && !windows
+
+package filelock
+
+import "os"
+
+func try(*os.File) bool { return true }
