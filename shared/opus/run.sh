@@ -50,21 +50,41 @@ _opus_expand() {
 	printf %s "$_opus_rest"
 }
 
+# Links the files that match the names in $2 into the hidden folder of the result $1. Files that have the same name keep
+# their folders in it, as in a_1.log and b_1.log.
+_opus_gather() {
+	local -A _opus_found _opus_count
+	for _opus_file in $2; do
+		[[ -e $_opus_file ]] || continue
+		_opus_file=${_opus_file%/} _opus_name=${_opus_file#"$_opus_work"/}
+		_opus_name=${_opus_name#"$PWD"/}
+		if [[ $_opus_name == /* || /$_opus_name/ == */../* ]]; then
+			echo "The result $1 lacks $_opus_file, which is not in the folder of the job." >&2
+		elif [[ ! ${_opus_found[$_opus_name]} ]]; then
+			_opus_found[$_opus_name]=$_opus_file _opus_count[${_opus_name##*/}]+=x
+		fi
+	done
+	for _opus_name in "${!_opus_found[@]}"; do
+		_opus_file=${_opus_found[$_opus_name]}
+		[[ ${_opus_count[${_opus_name##*/}]} == x ]] && _opus_name=${_opus_name##*/}
+		_opus_folder=$_opus_work/.$1.result _opus_name=${_opus_name//\//_}
+		while [[ -e $_opus_folder/$_opus_name ]]; do _opus_name=_$_opus_name; done
+		mkdir -p "$_opus_folder" || return
+		cp -RLlT -- "$_opus_file" "$_opus_folder/$_opus_name" 2>/dev/null ||
+			cp -RLT --remove-destination -- "$_opus_file" "$_opus_folder/$_opus_name" || return
+	done
+}
+
 # OPUS takes the results from the folder in which the script ends, and expands their names then.
 _opus_collect() (
 	set +efu
 	unset IFS
 	for _opus_late in "${!_opus_late_@}"; do
-		_opus_folder=$_opus_work/${_opus_late#_opus_late_}.result
-		for _opus_file in $(_opus_expand "${!_opus_late}"); do
-			_opus_is_own "$_opus_file" || continue
-			mkdir -p "$_opus_folder" || return
-			if [[ -L $_opus_file ]]; then
-				cp -RLf -- "$_opus_file" "$_opus_folder" || return
-			else
-				mv -f -- "$_opus_file" "$_opus_folder" || return
-			fi
-		done
+		_opus_gather "${_opus_late#_opus_late_}" "$(_opus_expand "${!_opus_late}")" || return
+	done
+	for _opus_late in "${!_opus_late_@}"; do
+		_opus_name=${_opus_late#_opus_late_}.result
+		[[ ! -d $_opus_work/.$_opus_name ]] || mv -T "$_opus_work/.$_opus_name" "$_opus_work/$_opus_name" || return
 	done
 	[[ . -ef $_opus_work ]] && return
 	for _opus_file in $_opus_patterns; do

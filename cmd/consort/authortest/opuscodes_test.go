@@ -149,6 +149,18 @@ for file in "$source".1.log last.log; do echo log >"$file"; done; $end`,
 	}
 }
 
+func TestResultsOfImportedCodeWithVariablesInTheirPaths(t *testing.T) {
+	code := opusCode{
+		parameters: `<PARAM name="n" value="1"/>`,
+		generated: opusEntry("map", "$wd/out.fits", "", "") + opusEntry("logs", "*/$n.log", "", "") +
+			opusEntry("first", "a/$n.log", "", "") + opusEntry("outside", "$jd/$n.txt", "", ""),
+		script: `echo map >out.fits; mkdir a b; echo a >a/1.log; echo b >b/1.log; echo x >$jd/1.txt`,
+	}.imported(t)
+	wantRun(t, code, nil, "map map.result/out.fits: map", "logs logs.result/a_1.log: a", "logs logs.result/b_1.log: b",
+		"first first.result/1.log: a")
+	user{t: t}.want(0, "The result outside lacks", "definition try", code)
+}
+
 func TestShellOfImportedCode(t *testing.T) {
 	tools := t.TempDir()
 	if err := os.Chmod(write(t, filepath.Join(tools, "fit"), "#!/bin/sh\necho fitted\n"), 0o700); err != nil {
