@@ -95,6 +95,16 @@ func (dir folder) makeSubfolders() error {
 	return errors.Join(atomicfile.SyncDir(dir.path("files")), atomicfile.SyncDir(string(dir)))
 }
 
+// isUnfinished reports whether an interrupted backup has left a file.
+func (dir folder) isUnfinished(name string) bool {
+	if stamp, isList := strings.CutSuffix(name, listEnding); isList {
+		_, badTime := time.Parse(nameLayout, stamp)
+		_, err := os.Stat(dir.path(stamp + backupEnding))
+		return badTime == nil && errors.Is(err, fs.ErrNotExist)
+	}
+	return isTemporary(name)
+}
+
 // isTemporary reports whether a name belongs to a file whose writing has not ended.
 func isTemporary(name string) bool {
 	return strings.HasPrefix(name, ".") && strings.HasSuffix(name, ".tmp")

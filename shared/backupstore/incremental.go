@@ -98,7 +98,7 @@ func (s *saver) saveState(from io.Reader, path string) error {
 	if err := s.dir.claim(settings{r.Header.Cluster, s.Recipients.texts}); err != nil {
 		return err
 	}
-	if err := errors.Join(s.dir.makeSubfolders(), s.dir.removeFiles(isTemporary)); err != nil {
+	if err := errors.Join(s.dir.makeSubfolders(), s.dir.removeFiles(s.dir.isUnfinished)); err != nil {
 		return err
 	}
 	return s.Recipients.write(path, func(w io.Writer) (err error) {

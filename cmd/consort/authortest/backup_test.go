@@ -127,10 +127,11 @@ func TestIncrementalBackup(t *testing.T) {
 	w.nightly.want(0, second.Path+" is intact", "cluster check-backup", folder)
 	wantResult(t, restore(t, first.Path, "", 0), oldResult, "monday")
 
+	interrupted := write(t, filepath.Join(folder, "2026-01-01T000000.000Z.files"), "")
 	if third := w.save(folder, "--incremental", "--keep=2"); third.NewFiles != 0 || third.Deleted != 1 {
 		t.Errorf("%+v; want no new file, and one deleted backup", third)
 	}
-	for _, gone := range []string{first.Path, savedPath(folder, "monday")} {
+	for _, gone := range []string{first.Path, savedPath(folder, "monday"), interrupted} {
 		if _, err := os.Stat(gone); err == nil {
 			t.Errorf("%s is still there", gone)
 		}
