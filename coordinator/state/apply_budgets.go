@@ -56,6 +56,8 @@ func (t *tx) checkBudget(g *Group, b *Budget) *command.Result {
 		return refuse(command.Result_INVALID, "the period of a budget must have 1 to %d months", maxBudgetMonths)
 	case b.Site != "" && (!ids.ValidName(b.Site) || t.site(b.Site) == nil):
 		return refuse(command.Result_NOT_FOUND, "there is no site %.64q", b.Site)
+	case b.Site != "" && t.site(b.Site).RemovedUs > 0:
+		return refuseRemoved("site", b.Site)
 	case len(g.Budgets) >= maxBudgets:
 		return refuse(command.Result_INVALID, "a group has at most %d budgets; remove one that has ended", maxBudgets)
 	}

@@ -23,6 +23,8 @@ func (t *tx) planDowntime(c *command.PlanDowntime) *command.Result {
 	switch {
 	case s == nil:
 		return refuseNoSite(c.Site)
+	case s.RemovedUs > 0:
+		return refuseRemoved("site", s.Name)
 	case d.GetStartUs() <= 0 || d.EndUs <= d.StartUs || d.EndUs > maxTimeUs:
 		return refuse(command.Result_INVALID, "a downtime needs a start, and an end after it")
 	case d.EndUs <= t.now:

@@ -65,7 +65,10 @@ func TestRemoveSite(t *testing.T) {
 
 	w.wantExplained(job, "paris")
 	w.operator.wantWithout("paris", "site ls")
-	w.operator.want(1, "was removed", "site add paris")
+	for _, line := range []string{"site add paris", "site downtime paris --end 12h --reason x",
+		"budget set users --core-hours 5 --after 2100-01-01 --before 2101-01-01 --site paris"} {
+		w.operator.want(1, "was removed", line)
+	}
 
 	w.operator.ok("site add rome")
 	w.operator.ok("site remove rome --yes")
@@ -88,6 +91,7 @@ func TestRemoveCode(t *testing.T) {
 	w.alice.wantWithout("trial", "definition ls")
 	w.alice.want(1, "trial was removed", "job submit trial")
 	w.operator.want(1, "was removed", "definition open trial")
+	w.alice.want(0, "takes no jobs: mine was removed", publish, folder(t, source("mine", "1", ""), "true"))
 	for _, u := range []user{w.alice, w.operator} {
 		u.want(1, "was removed", publish, folder(t, source("mine", "2", ""), "true"))
 	}

@@ -49,6 +49,10 @@ func (a *App) publish(ctx context.Context, folder string, draft bool) error {
 		return &advice{fmt.Errorf("these files are already published, and %s", p.Notice),
 			"To offer this version again: consort definition withdraw --undo " + ref}
 	}
+	if p.Closed != "" {
+		a.notify("Uploaded, but it takes no jobs: %s", p.Closed)
+		return nil
+	}
 	a.notify("Uploaded. Run it with: consort job submit %s", ref)
 	if len(p.Sites) > 0 {
 		a.notify("These sites can run it: %s", strings.Join(p.Sites, ", "))
