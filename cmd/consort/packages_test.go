@@ -56,7 +56,7 @@ func TestPackages(t *testing.T) {
 	root.step(coordinator)
 	root.run("zcat /usr/share/man/man1/consort-job-submit.1.gz", `(?s)SH NAME.*Create a job and run it.*param`)
 	root.run("ls /usr/share/bash-completion/completions/consort /usr/share/zsh/vendor-completions/_consort", "")
-	root.run("cd /usr/share/consort/monitoring && cat prometheus-rules.yml grafana-dashboard.json", `(?s)alert: .*"panels"`)
+	root.run("(cd /usr/share/consort/monitoring && cat prometheus-rules.yml grafana-dashboard.json)", `(?s)alert: .*"panels"`)
 	root.run("cat /usr/share/doc/consort/copyright", `(?s)Apache License.*IRAF.*hashicorp/raft@.*Mozilla.*Bigelow`)
 	root.runReadme()
 

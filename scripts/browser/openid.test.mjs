@@ -34,7 +34,7 @@ play("a new user logs in at the provider and submits a job", async (open) => {
   for (const { id } of tokens) {
     assert.equal((await api.delete(`/api/v1/tokens/${id}`, { headers: { Origin: servers.guarded } })).status(), 204);
   }
-  await page.getByRole("link", { name: "Jobs" }).click();
+  await page.getByRole("link", { name: "Jobs", exact: true }).click();
   await page.waitForURL("**/login?next=%2Fjobs");
 });
 

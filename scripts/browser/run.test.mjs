@@ -65,7 +65,7 @@ play("run a code without JavaScript", async (open) => {
   await waitFor({ id, url: new URL(`/rest/periodogram/${id}`, page.url()) }, "COMPLETED");
   await page.reload();
   await page.getByRole("cell", { name: "0.0840531" }).or(page.getByText("best period 10.999 yr")).first().waitFor();
-  await page.getByRole("link", { name: "Jobs" }).click();
+  await page.getByRole("link", { name: "Jobs", exact: true }).click();
   await page.locator(`#${id}`).getByText("Completed").waitFor();
 });
 
