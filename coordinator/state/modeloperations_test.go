@@ -88,7 +88,7 @@ func (m *operationsModel) commands(variant int, nowUs int64) []proto.Message {
 
 func (m *operationsModel) apply(body proto.Message) command.Result_Code {
 	switch body.(type) {
-	case *command.StartTests, *command.RequestTests, *command.GrantLeases:
+	case *command.StartTests, *command.RequestTests, *command.GrantLeases, *command.PlanDowntime:
 		if m.removed[command.Remove_SITE] {
 			return command.Result_REFUSED
 		}
