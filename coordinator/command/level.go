@@ -30,8 +30,10 @@ const (
 	LevelImports = 8
 	// LevelOperations adds what operators of a federation plan and measure; docs/reference/feature-levels.md has the list.
 	LevelOperations = 9
+	// LevelData adds uploads that can be resumed, credentials for archives, and results that stay at their site.
+	LevelData = 10
 
-	newestLevel = LevelOperations
+	newestLevel = LevelData
 )
 
 // NeededLevel returns the level from which a command may be in the log.

@@ -126,6 +126,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	if d.Level() >= definition.LevelTests {
 		needed = max(needed, command.LevelOperations)
 	}
+	if d.Level() >= definition.LevelData {
+		needed = max(needed, command.LevelData)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

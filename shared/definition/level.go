@@ -23,13 +23,18 @@ const (
 	LevelImports = 6
 	// LevelTests adds [[test]].
 	LevelTests = 7
+	// LevelData adds the keys that needsData lists.
+	LevelData = 8
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelTests
+	KnownLevel = LevelData
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.needsData() {
+		return LevelData
+	}
 	if d.Tests != nil {
 		return LevelTests
 	}
@@ -51,6 +56,11 @@ func (d *Definition) Level() int {
 		return LevelFolders
 	}
 	return LevelFirst
+}
+
+// needsData reports whether the definition has a key or a form of LevelData.
+func (d *Definition) needsData() bool {
+	return false
 }
 
 // needsImports reports whether the definition has a key or a form of LevelImports.
