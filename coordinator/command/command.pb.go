@@ -315,7 +315,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82, 0}
 }
 
 type Value_Type int32
@@ -367,7 +367,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -422,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -522,6 +522,8 @@ type Command struct {
 	//	*Command_StageImport
 	//	*Command_ImportUser
 	//	*Command_Remove
+	//	*Command_SaveCredential
+	//	*Command_DeleteCredential
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1319,6 +1321,24 @@ func (x *Command) GetRemove() *Remove {
 	return nil
 }
 
+func (x *Command) GetSaveCredential() *SaveCredential {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SaveCredential); ok {
+			return x.SaveCredential
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteCredential() *DeleteCredential {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteCredential); ok {
+			return x.DeleteCredential
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1643,6 +1663,14 @@ type Command_Remove struct {
 	Remove *Remove `protobuf:"bytes,300,opt,name=remove,proto3,oneof"` // from level 9
 }
 
+type Command_SaveCredential struct {
+	SaveCredential *SaveCredential `protobuf:"bytes,340,opt,name=save_credential,json=saveCredential,proto3,oneof"` // these from level 10
+}
+
+type Command_DeleteCredential struct {
+	DeleteCredential *DeleteCredential `protobuf:"bytes,341,opt,name=delete_credential,json=deleteCredential,proto3,oneof"`
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1802,6 +1830,10 @@ func (*Command_StageImport) isCommand_Body() {}
 func (*Command_ImportUser) isCommand_Body() {}
 
 func (*Command_Remove) isCommand_Body() {}
+
+func (*Command_SaveCredential) isCommand_Body() {}
+
+func (*Command_DeleteCredential) isCommand_Body() {}
 
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
@@ -3876,6 +3908,229 @@ func (x *Retry) GetLost() string {
 	return ""
 }
 
+// Credential lets sites fetch inputs for a user from an archive that needs a login.
+type Credential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                             // token, cookie, password, s3
+	Prefixes      []string               `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`                     // of the addresses that it is for; see siteapi.ParsePrefix
+	Sites         []string               `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`                           // that may get it
+	Endpoint      string                 `protobuf:"bytes,5,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                     // s3: address of the server; empty: Amazon S3
+	Region        string                 `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`                         // s3; may be empty
+	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0: not known
+	Secret        *Parameter             `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                         // an encrypted file with user, secret and session token
+	StoredUs      int64                  `protobuf:"varint,9,opt,name=stored_us,json=storedUs,proto3" json:"stored_us,omitempty"`    // when the secret was stored; the state sets it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Credential) Reset() {
+	*x = Credential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Credential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Credential) ProtoMessage() {}
+
+func (x *Credential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Credential.ProtoReflect.Descriptor instead.
+func (*Credential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Credential) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Credential) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Credential) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *Credential) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *Credential) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *Credential) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Credential) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *Credential) GetSecret() *Parameter {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+func (x *Credential) GetStoredUs() int64 {
+	if x != nil {
+		return x.StoredUs
+	}
+	return 0
+}
+
+// SaveCredential adds a credential to a user, or replaces the one with its name.
+type SaveCredential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Credential    *Credential            `protobuf:"bytes,2,opt,name=credential,proto3" json:"credential,omitempty"`
+	IfSha256      string                 `protobuf:"bytes,3,opt,name=if_sha256,json=ifSha256,proto3" json:"if_sha256,omitempty"` // only if the stored credential has this file, or the new one; otherwise CHANGED
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaveCredential) Reset() {
+	*x = SaveCredential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveCredential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveCredential) ProtoMessage() {}
+
+func (x *SaveCredential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveCredential.ProtoReflect.Descriptor instead.
+func (*SaveCredential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *SaveCredential) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SaveCredential) GetCredential() *Credential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+func (x *SaveCredential) GetIfSha256() string {
+	if x != nil {
+		return x.IfSha256
+	}
+	return ""
+}
+
+// DeleteCredential removes a credential of a user.
+type DeleteCredential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteCredential) Reset() {
+	*x = DeleteCredential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteCredential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteCredential) ProtoMessage() {}
+
+func (x *DeleteCredential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteCredential.ProtoReflect.Descriptor instead.
+func (*DeleteCredential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *DeleteCredential) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *DeleteCredential) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // SiteChoice says where a user wants a job to run. A name is that of a site or of a tag of sites.
 type SiteChoice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3887,7 +4142,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4154,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4167,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -3969,7 +4224,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4236,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4249,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateJob) GetId() string {
@@ -4215,7 +4470,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4482,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4495,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -4338,7 +4593,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4605,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4618,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RunJob) GetId() string {
@@ -4386,7 +4641,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4653,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4666,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AbortJob) GetId() string {
@@ -4445,7 +4700,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4712,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4725,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -4492,7 +4747,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4759,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4772,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -4546,7 +4801,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4813,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4826,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Purge) GetIds() []string {
@@ -4597,14 +4852,15 @@ type GrantLeases struct {
 	// The site has these attempts already: they began after the backup from which the state was restored. So they continue
 	// also if the site gets no new jobs.
 	Resume        bool    `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
-	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"` // of the site's policy; from level 9
+	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                            // of the site's policy; from level 9
+	KeyExposed    bool    `protobuf:"varint,340,opt,name=key_exposed,json=keyExposed,proto3" json:"key_exposed,omitempty"` // the site reports that its jobs can get its key; from level 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +4872,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +4885,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -4667,6 +4923,13 @@ func (x *GrantLeases) GetEnergy() *Energy {
 	return nil
 }
 
+func (x *GrantLeases) GetKeyExposed() bool {
+	if x != nil {
+		return x.KeyExposed
+	}
+	return false
+}
+
 // Energy has the factors from which the energy of a site's jobs is estimated; see siteapi.Energy.
 type Energy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4680,7 +4943,7 @@ type Energy struct {
 
 func (x *Energy) Reset() {
 	*x = Energy{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4955,7 @@ func (x *Energy) String() string {
 func (*Energy) ProtoMessage() {}
 
 func (x *Energy) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4968,7 @@ func (x *Energy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Energy.ProtoReflect.Descriptor instead.
 func (*Energy) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Energy) GetWattsPerCore() float64 {
@@ -4745,7 +5008,7 @@ type CountStoredUse struct {
 
 func (x *CountStoredUse) Reset() {
 	*x = CountStoredUse{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +5020,7 @@ func (x *CountStoredUse) String() string {
 func (*CountStoredUse) ProtoMessage() {}
 
 func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +5033,7 @@ func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
 func (*CountStoredUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 // SetBudget gives a group a budget. It replaces a budget with the same site and period.
@@ -4788,7 +5051,7 @@ type SetBudget struct {
 
 func (x *SetBudget) Reset() {
 	*x = SetBudget{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +5063,7 @@ func (x *SetBudget) String() string {
 func (*SetBudget) ProtoMessage() {}
 
 func (x *SetBudget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +5076,7 @@ func (x *SetBudget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
 func (*SetBudget) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetBudget) GetGroup() string {
@@ -4869,7 +5132,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5144,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5157,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Lease) GetJob() string {
@@ -4926,7 +5189,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5201,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5214,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -5001,7 +5264,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5013,7 +5276,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5026,7 +5289,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -5063,7 +5326,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5338,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5351,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LogFile) GetName() string {
@@ -5136,7 +5399,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5411,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5424,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -5232,7 +5495,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5507,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5520,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -5292,7 +5555,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5567,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5580,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Software) GetName() string {
@@ -5346,7 +5609,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5621,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5634,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Config) GetName() string {
@@ -5423,7 +5686,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5435,7 +5698,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5448,7 +5711,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5598,7 +5861,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5873,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5886,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -5677,7 +5940,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +5952,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +5965,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *File) GetOutput() string {
@@ -5768,7 +6031,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +6043,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +6056,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -5850,7 +6113,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5862,7 +6125,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5875,7 +6138,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Output) GetId() string {
@@ -5964,7 +6227,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5976,7 +6239,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5989,7 +6252,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Commit) GetJob() string {
@@ -6056,7 +6319,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6331,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6344,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -6168,7 +6431,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6443,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6456,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -6246,7 +6509,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6521,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6534,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -6330,7 +6593,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6605,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6618,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AddSite) GetName() string {
@@ -6398,7 +6661,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6673,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6686,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -6457,7 +6720,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +6732,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +6745,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -6504,7 +6767,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +6779,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +6792,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -6564,7 +6827,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6576,7 +6839,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6589,7 +6852,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -6617,7 +6880,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +6892,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6905,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -6670,7 +6933,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6945,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6958,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Announcement) GetText() string {
@@ -6724,7 +6987,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +6999,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +7012,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StartTests) GetSite() string {
@@ -6789,7 +7052,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +7064,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +7077,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EndTests) GetSite() string {
@@ -6876,7 +7139,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6888,7 +7151,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6901,7 +7164,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -6922,7 +7185,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7197,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7210,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6975,7 +7238,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7250,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7263,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -7033,7 +7296,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7045,7 +7308,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7058,7 +7321,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Retract) GetEntity() string {
@@ -7099,7 +7362,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7111,7 +7374,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7124,7 +7387,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -7144,7 +7407,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7419,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7169,7 +7432,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Names) GetNames() []string {
@@ -7198,7 +7461,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7473,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7486,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SaveUser) GetName() string {
@@ -7308,7 +7571,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7583,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7596,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -7407,7 +7670,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7419,7 +7682,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7432,7 +7695,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -7498,7 +7761,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +7773,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +7786,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AddToken) GetId() string {
@@ -7615,7 +7878,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7890,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7903,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -7668,7 +7931,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7943,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7956,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -7723,7 +7986,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7735,7 +7998,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7748,7 +8011,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -7792,7 +8055,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7804,7 +8067,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7817,7 +8080,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -7859,7 +8122,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +8134,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +8147,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7913,7 +8176,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8188,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8201,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7975,7 +8238,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7987,7 +8250,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8000,7 +8263,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -8050,7 +8313,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8062,7 +8325,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8075,7 +8338,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *StartSession) GetId() string {
@@ -8152,7 +8415,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8164,7 +8427,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8177,7 +8440,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -8205,7 +8468,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8480,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8493,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -8252,7 +8515,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8264,7 +8527,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8277,7 +8540,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -8312,7 +8575,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8587,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8600,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Notice) GetJob() string {
@@ -8367,7 +8630,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8642,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8655,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -8427,7 +8690,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +8702,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +8715,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -8483,7 +8746,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8495,7 +8758,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8508,7 +8771,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ShareJob) GetId() string {
@@ -8559,7 +8822,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +8834,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +8847,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AddLink) GetJob() string {
@@ -8626,7 +8889,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +8901,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +8914,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -8683,7 +8946,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8695,7 +8958,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8708,7 +8971,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -8757,7 +9020,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8769,7 +9032,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8782,7 +9045,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *PutFirst) GetId() string {
@@ -8812,7 +9075,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +9087,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +9100,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Value) GetName() string {
@@ -8882,7 +9145,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8894,7 +9157,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8907,7 +9170,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8963,7 +9226,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8975,7 +9238,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8988,7 +9251,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -9112,7 +9375,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +9387,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +9400,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -9199,7 +9462,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9211,7 +9474,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9224,7 +9487,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PassSweep) GetId() string {
@@ -9248,7 +9511,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9260,7 +9523,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9273,7 +9536,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ResetRows) GetId() string {
@@ -9316,7 +9579,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9328,7 +9591,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9341,7 +9604,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StartRows) GetId() string {
@@ -9377,7 +9640,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +9652,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +9665,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -9437,7 +9700,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9712,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9725,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -9506,7 +9769,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9781,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9794,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -9650,7 +9913,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9662,7 +9925,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9675,7 +9938,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -9704,7 +9967,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9716,7 +9979,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9729,7 +9992,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StageImport) GetJob() string {
@@ -9765,7 +10028,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9777,7 +10040,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9790,7 +10053,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -9828,7 +10091,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9840,7 +10103,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9853,7 +10116,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ImportUser) GetName() string {
@@ -9897,7 +10160,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9909,7 +10172,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9922,7 +10185,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9964,7 +10227,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9976,7 +10239,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9989,7 +10252,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -10024,7 +10287,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10299,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10312,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -10077,7 +10340,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a,\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xb0-\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -10195,7 +10458,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\fstage_import\x18\xd3\x01 \x01(\v2\x1f.consort.command.v1.StageImportH\x00R\vstageImport\x12B\n" +
 	"\vimport_user\x18\xd4\x01 \x01(\v2\x1e.consort.command.v1.ImportUserH\x00R\n" +
 	"importUser\x125\n" +
-	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06removeB\x06\n" +
+	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06remove\x12N\n" +
+	"\x0fsave_credential\x18\xd4\x02 \x01(\v2\".consort.command.v1.SaveCredentialH\x00R\x0esaveCredential\x12T\n" +
+	"\x11delete_credential\x18\xd5\x02 \x01(\v2$.consort.command.v1.DeleteCredentialH\x00R\x10deleteCredentialB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -10415,7 +10680,28 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05Retry\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x05R\x03max\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\tR\x04lost\">\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"\x8d\x02\n" +
+	"\n" +
+	"Credential\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1a\n" +
+	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x14\n" +
+	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x1a\n" +
+	"\bendpoint\x18\x05 \x01(\tR\bendpoint\x12\x16\n" +
+	"\x06region\x18\x06 \x01(\tR\x06region\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\a \x01(\x03R\texpiresUs\x125\n" +
+	"\x06secret\x18\b \x01(\v2\x1d.consort.command.v1.ParameterR\x06secret\x12\x1b\n" +
+	"\tstored_us\x18\t \x01(\x03R\bstoredUs\"\x81\x01\n" +
+	"\x0eSaveCredential\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12>\n" +
+	"\n" +
+	"credential\x18\x02 \x01(\v2\x1e.consort.command.v1.CredentialR\n" +
+	"credential\x12\x1b\n" +
+	"\tif_sha256\x18\x03 \x01(\tR\bifSha256\":\n" +
+	"\x10DeleteCredential\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\">\n" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
@@ -10490,13 +10776,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
 	"\x05Purge\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xc7\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xe9\x01\n" +
 	"\vGrantLeases\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12$\n" +
 	"\x0ework_folder_id\x18\x02 \x01(\tR\fworkFolderId\x121\n" +
 	"\x06leases\x18\x03 \x03(\v2\x19.consort.command.v1.LeaseR\x06leases\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\bR\x06resume\x123\n" +
-	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\"\x88\x01\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12 \n" +
+	"\vkey_exposed\x18\xd4\x02 \x01(\bR\n" +
+	"keyExposed\"\x88\x01\n" +
 	"\x06Energy\x12$\n" +
 	"\x0ewatts_per_core\x18\x01 \x01(\x01R\fwattsPerCore\x12\"\n" +
 	"\rwatts_per_gpu\x18\x02 \x01(\x01R\vwattsPerGpu\x12\x10\n" +
@@ -10992,7 +11280,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -11030,90 +11318,93 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*HoldFolder)(nil),              // 33: consort.command.v1.HoldFolder
 	(*Resources)(nil),               // 34: consort.command.v1.Resources
 	(*Retry)(nil),                   // 35: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 36: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 37: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 38: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 39: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 40: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 41: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 42: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 43: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 44: consort.command.v1.GrantLeases
-	(*Energy)(nil),                  // 45: consort.command.v1.Energy
-	(*CountStoredUse)(nil),          // 46: consort.command.v1.CountStoredUse
-	(*SetBudget)(nil),               // 47: consort.command.v1.SetBudget
-	(*Lease)(nil),                   // 48: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 49: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 50: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 51: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 52: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 53: consort.command.v1.Fragment
-	(*Software)(nil),                // 54: consort.command.v1.Software
-	(*Config)(nil),                  // 55: consort.command.v1.Config
-	(*Facts)(nil),                   // 56: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 57: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 58: consort.command.v1.File
-	(*StageManifest)(nil),           // 59: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 60: consort.command.v1.Output
-	(*Commit)(nil),                  // 61: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 62: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 63: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 64: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 65: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 66: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 67: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                // 68: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),            // 69: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),          // 70: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),            // 71: consort.command.v1.Announcement
-	(*StartTests)(nil),              // 72: consort.command.v1.StartTests
-	(*EndTests)(nil),                // 73: consort.command.v1.EndTests
-	(*RequestTests)(nil),            // 74: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),           // 75: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 76: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 77: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 78: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 79: consort.command.v1.Names
-	(*SaveUser)(nil),                // 80: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 81: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 82: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 83: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 84: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 85: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 86: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 87: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 88: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 89: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 90: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 91: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 92: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 93: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 94: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 95: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 96: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 97: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 98: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 99: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 100: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 101: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 102: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 103: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 104: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 105: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 106: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 107: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 108: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 109: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 110: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 111: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 112: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 113: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 114: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 115: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 116: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 117: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 118: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 119: consort.command.v1.RowOfSweep.Source
+	(*Credential)(nil),              // 36: consort.command.v1.Credential
+	(*SaveCredential)(nil),          // 37: consort.command.v1.SaveCredential
+	(*DeleteCredential)(nil),        // 38: consort.command.v1.DeleteCredential
+	(*SiteChoice)(nil),              // 39: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 40: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 41: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 42: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 43: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 44: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 45: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 46: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 47: consort.command.v1.GrantLeases
+	(*Energy)(nil),                  // 48: consort.command.v1.Energy
+	(*CountStoredUse)(nil),          // 49: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),               // 50: consort.command.v1.SetBudget
+	(*Lease)(nil),                   // 51: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 52: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 53: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 54: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 55: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 56: consort.command.v1.Fragment
+	(*Software)(nil),                // 57: consort.command.v1.Software
+	(*Config)(nil),                  // 58: consort.command.v1.Config
+	(*Facts)(nil),                   // 59: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 60: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 61: consort.command.v1.File
+	(*StageManifest)(nil),           // 62: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 63: consort.command.v1.Output
+	(*Commit)(nil),                  // 64: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 65: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 66: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 67: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 68: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 69: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 70: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                // 71: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 72: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 73: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 74: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 75: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 76: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 77: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 78: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 79: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 80: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 81: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 82: consort.command.v1.Names
+	(*SaveUser)(nil),                // 83: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 84: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 85: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 86: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 87: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 88: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 89: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 90: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 91: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 92: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 93: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 94: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 95: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 96: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 97: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 98: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 99: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 100: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 101: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 102: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 103: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 104: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 105: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 106: consort.command.v1.Value
+	(*HoldSweepFiles)(nil),          // 107: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 108: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 109: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 110: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 111: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 112: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 113: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 114: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 115: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 116: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 117: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 118: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 119: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 120: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 121: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 122: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -11128,147 +11419,151 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	17,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
 	21,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
 	22,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	37,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	38,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	39,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	40,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	41,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	42,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	43,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	44,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	57,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	59,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	61,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	62,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	64,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	49,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	65,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	66,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	67,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	69,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	70,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	71,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	72,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	73,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	74,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	75,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	76,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	40,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	41,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	42,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	43,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	44,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	45,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	46,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	47,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	60,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	62,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	64,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	65,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	67,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	52,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	68,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	69,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	70,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	72,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	73,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	74,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	75,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	76,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	77,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	78,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	79,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	33,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	77,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	78,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	80,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	81,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	82,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	83,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	85,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	86,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	90,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	91,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	92,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	89,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	98,  // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	99,  // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	100, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	87,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	88,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	93,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	94,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	96,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	97,  // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	101, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	102, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	80,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	81,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	83,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	84,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	85,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	86,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	88,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	89,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	93,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	94,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	95,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	92,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	101, // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	102, // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	103, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	90,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	91,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	96,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	97,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	99,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	100, // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	104, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	105, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	26,  // 61: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	23,  // 62: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	24,  // 63: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	25,  // 64: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
 	30,  // 65: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	31,  // 66: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	104, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	105, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	106, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	107, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	108, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	109, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	46,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	47,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	84,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	111, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	114, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	116, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	107, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	108, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	109, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	110, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	111, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	112, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	49,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	50,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	87,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	114, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	117, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	119, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	18,  // 79: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	0,   // 80: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	115, // 81: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 82: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 83: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 84: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 85: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 86: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 87: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 88: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 89: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 90: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 91: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	58,  // 92: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 93: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 94: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 95: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 96: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	36,  // 97: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	110, // 98: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 99: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 100: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 101: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 102: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	48,  // 103: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	45,  // 104: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	50,  // 105: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	51,  // 106: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	52,  // 107: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	54,  // 108: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	55,  // 109: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	56,  // 110: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 111: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	63,  // 112: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	56,  // 113: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	53,  // 114: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	56,  // 115: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 116: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 117: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	60,  // 118: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	103, // 119: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	56,  // 120: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 121: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 122: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	68,  // 123: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	37,  // 124: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	79,  // 125: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	79,  // 126: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 127: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	95,  // 128: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 129: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 130: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	58,  // 131: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	58,  // 132: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 133: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	98,  // 134: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	118, // 135: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	37,  // 136: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	119, // 137: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	112, // 138: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	37,  // 139: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	51,  // 140: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	60,  // 141: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	113, // 142: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	58,  // 143: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	113, // 144: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 145: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	117, // 146: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	83,  // 147: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	37,  // 80: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	38,  // 81: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 82: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	118, // 83: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 84: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 85: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 86: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 87: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 88: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 89: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 90: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 91: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 92: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 93: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	61,  // 94: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 95: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	36,  // 96: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	27,  // 97: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 98: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 99: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 100: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	39,  // 101: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	113, // 102: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 103: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 104: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 105: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	39,  // 106: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	51,  // 107: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	48,  // 108: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	53,  // 109: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	54,  // 110: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	55,  // 111: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	57,  // 112: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	58,  // 113: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	59,  // 114: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 115: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 116: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	59,  // 117: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	56,  // 118: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	59,  // 119: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	56,  // 120: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	66,  // 121: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	63,  // 122: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	106, // 123: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	59,  // 124: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	56,  // 125: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	66,  // 126: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	71,  // 127: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	40,  // 128: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	82,  // 129: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	82,  // 130: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 131: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	98,  // 132: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 133: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 134: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	61,  // 135: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	61,  // 136: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 137: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	101, // 138: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	121, // 139: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	40,  // 140: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	122, // 141: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	115, // 142: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	40,  // 143: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	54,  // 144: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	63,  // 145: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	116, // 146: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	61,  // 147: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	116, // 148: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 149: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	120, // 150: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	86,  // 151: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	152, // [152:152] is the sub-list for method output_type
+	152, // [152:152] is the sub-list for method input_type
+	152, // [152:152] is the sub-list for extension type_name
+	152, // [152:152] is the sub-list for extension extendee
+	0,   // [0:152] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -11357,20 +11652,22 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_StageImport)(nil),
 		(*Command_ImportUser)(nil),
 		(*Command_Remove)(nil),
+		(*Command_SaveCredential)(nil),
+		(*Command_DeleteCredential)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[49].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[73].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[75].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[98].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[76].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[78].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[101].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[102].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   113,
+			NumMessages:   116,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2539,6 +2539,7 @@ type Site struct {
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
 	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
+	ExposedKey     []byte                 `protobuf:"bytes,340,opt,name=exposed_key,json=exposedKey,proto3" json:"exposed_key,omitempty"`         // a public key whose private part jobs could get; from level 10
 	// These are from level 9.
 	Downtimes        []*command.Downtime `protobuf:"bytes,280,rep,name=downtimes,proto3" json:"downtimes,omitempty"`                        // by start; some may have ended
 	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
@@ -2681,6 +2682,13 @@ func (x *Site) GetRemovedUs() int64 {
 		return x.RemovedUs
 	}
 	return 0
+}
+
+func (x *Site) GetExposedKey() []byte {
+	if x != nil {
+		return x.ExposedKey
+	}
+	return nil
 }
 
 func (x *Site) GetDowntimes() []*command.Downtime {
@@ -3508,6 +3516,7 @@ type User struct {
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
 	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 9
+	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 10
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3673,6 +3682,13 @@ func (x *User) GetRemovedUs() int64 {
 		return x.RemovedUs
 	}
 	return 0
+}
+
+func (x *User) GetCredentials() []*command.Credential {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
 }
 
 // Invitation is a secret with which a user can set a password once.
@@ -5294,7 +5310,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xb9\x05\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xdb\x05\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -5316,7 +5332,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
 	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
 	"\n" +
-	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12;\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12 \n" +
+	"\vexposed_key\x18\xd4\x02 \x01(\fR\n" +
+	"exposedKey\x12;\n" +
 	"\tdowntimes\x18\x98\x02 \x03(\v2\x1c.consort.command.v1.DowntimeR\tdowntimes\x12\"\n" +
 	"\ffailed_tests\x18\x99\x02 \x03(\tR\vfailedTests\x12(\n" +
 	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
@@ -5393,7 +5411,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfc\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xbf\x05\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -5419,7 +5437,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\x127\n" +
 	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x1e\n" +
 	"\n" +
-	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"C\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12A\n" +
+	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -5654,8 +5673,9 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.Result)(nil),                  // 71: consort.command.v1.Result
 	(*command.Fragment)(nil),                // 72: consort.command.v1.Fragment
 	(*command.FormerUser)(nil),              // 73: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 74: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 75: consort.command.v1.ShareJob
+	(*command.Credential)(nil),              // 74: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 75: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 76: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	54, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -5696,20 +5716,21 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	38, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
 	40, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
 	73, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	19, // 38: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	43, // 39: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	74, // 40: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	48, // 41: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	65, // 42: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	51, // 43: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	52, // 44: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	47, // 45: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	75, // 46: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	74, // 38: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 39: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	43, // 40: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	75, // 41: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	48, // 42: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	65, // 43: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	51, // 44: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	52, // 45: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	47, // 46: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	76, // 47: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
