@@ -422,7 +422,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -480,6 +480,9 @@ type Command struct {
 	//	*Command_ForgetContent
 	//	*Command_ExpireRequests
 	//	*Command_HoldFolder
+	//	*Command_BeginUpload
+	//	*Command_FinishUpload
+	//	*Command_RemoveUpload
 	//	*Command_Retract
 	//	*Command_MarkSeen
 	//	*Command_SaveUser
@@ -938,6 +941,33 @@ func (x *Command) GetHoldFolder() *HoldFolder {
 	if x != nil {
 		if x, ok := x.Body.(*Command_HoldFolder); ok {
 			return x.HoldFolder
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBeginUpload() *BeginUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_BeginUpload); ok {
+			return x.BeginUpload
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishUpload() *FinishUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FinishUpload); ok {
+			return x.FinishUpload
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveUpload() *RemoveUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RemoveUpload); ok {
+			return x.RemoveUpload
 		}
 	}
 	return nil
@@ -1495,6 +1525,18 @@ type Command_HoldFolder struct {
 	HoldFolder *HoldFolder `protobuf:"bytes,62,opt,name=hold_folder,json=holdFolder,proto3,oneof"` // from level 4
 }
 
+type Command_BeginUpload struct {
+	BeginUpload *BeginUpload `protobuf:"bytes,320,opt,name=begin_upload,json=beginUpload,proto3,oneof"` // these from level 10
+}
+
+type Command_FinishUpload struct {
+	FinishUpload *FinishUpload `protobuf:"bytes,321,opt,name=finish_upload,json=finishUpload,proto3,oneof"`
+}
+
+type Command_RemoveUpload struct {
+	RemoveUpload *RemoveUpload `protobuf:"bytes,322,opt,name=remove_upload,json=removeUpload,proto3,oneof"`
+}
+
 type Command_Retract struct {
 	Retract *Retract `protobuf:"bytes,70,opt,name=retract,proto3,oneof"`
 }
@@ -1746,6 +1788,12 @@ func (*Command_ForgetContent) isCommand_Body() {}
 func (*Command_ExpireRequests) isCommand_Body() {}
 
 func (*Command_HoldFolder) isCommand_Body() {}
+
+func (*Command_BeginUpload) isCommand_Body() {}
+
+func (*Command_FinishUpload) isCommand_Body() {}
+
+func (*Command_RemoveUpload) isCommand_Body() {}
 
 func (*Command_Retract) isCommand_Body() {}
 
@@ -9131,6 +9179,205 @@ func (x *Value) GetUnit() string {
 	return ""
 }
 
+// BeginUpload reserves the space of a file that a user sends in pieces. If the upload exists, it only expires later.
+type BeginUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 32 hexadecimal digits
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"` // that keeps the bytes until all have arrived
+	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Metadata      string                 `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"` // the header Upload-Metadata of tus, at most 2 KiB
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginUpload) Reset() {
+	*x = BeginUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginUpload) ProtoMessage() {}
+
+func (x *BeginUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
+func (*BeginUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *BeginUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BeginUpload) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
+// FinishUpload says that all bytes of an upload have arrived, and that the file is safe.
+type FinishUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	CreatedUs     int64                  `protobuf:"varint,2,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"` // of the upload, because its id can be used again
+	File          *File                  `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`                             // only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpload) Reset() {
+	*x = FinishUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpload) ProtoMessage() {}
+
+func (x *FinishUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
+func (*FinishUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *FinishUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FinishUpload) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *FinishUpload) GetFile() *File {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+// RemoveUpload removes an upload, and frees its space.
+type RemoveUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	CreatedUs     int64                  `protobuf:"varint,2,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"` // of the upload
+	DueUs         int64                  `protobuf:"varint,3,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`             // only if it has expired at this time; 0: in any case
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveUpload) Reset() {
+	*x = RemoveUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveUpload) ProtoMessage() {}
+
+func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
+func (*RemoveUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *RemoveUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RemoveUpload) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *RemoveUpload) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 // HoldSweepFiles keeps files for rows that have no job yet. They count for the owner's limit. If the owner has no sweep
 // with this name, it creates one that is invisible until SaveSweep.
 type HoldSweepFiles struct {
@@ -9145,7 +9392,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9157,7 +9404,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9170,7 +9417,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -9226,7 +9473,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9238,7 +9485,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9251,7 +9498,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -9375,7 +9622,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9387,7 +9634,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9400,7 +9647,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -9462,7 +9709,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9474,7 +9721,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9487,7 +9734,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PassSweep) GetId() string {
@@ -9511,7 +9758,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9523,7 +9770,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9536,7 +9783,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ResetRows) GetId() string {
@@ -9579,7 +9826,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9591,7 +9838,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9604,7 +9851,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StartRows) GetId() string {
@@ -9640,7 +9887,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9652,7 +9899,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9665,7 +9912,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -9700,7 +9947,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9712,7 +9959,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9725,7 +9972,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -9769,7 +10016,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9781,7 +10028,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9794,7 +10041,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -9913,7 +10160,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9925,7 +10172,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9938,7 +10185,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -9967,7 +10214,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9979,7 +10226,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9992,7 +10239,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *StageImport) GetJob() string {
@@ -10028,7 +10275,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10040,7 +10287,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10053,7 +10300,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -10091,7 +10338,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10103,7 +10350,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10116,7 +10363,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ImportUser) GetName() string {
@@ -10160,7 +10407,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10172,7 +10419,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10185,7 +10432,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *FormerUser) GetName() string {
@@ -10227,7 +10474,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10239,7 +10486,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10252,7 +10499,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -10287,7 +10534,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10299,7 +10546,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10312,7 +10559,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -10340,7 +10587,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xb0-\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8b/\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -10398,7 +10645,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0eforget_content\x18< \x01(\v2!.consort.command.v1.ForgetContentH\x00R\rforgetContent\x12M\n" +
 	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x12A\n" +
 	"\vhold_folder\x18> \x01(\v2\x1e.consort.command.v1.HoldFolderH\x00R\n" +
-	"holdFolder\x127\n" +
+	"holdFolder\x12E\n" +
+	"\fbegin_upload\x18\xc0\x02 \x01(\v2\x1f.consort.command.v1.BeginUploadH\x00R\vbeginUpload\x12H\n" +
+	"\rfinish_upload\x18\xc1\x02 \x01(\v2 .consort.command.v1.FinishUploadH\x00R\ffinishUpload\x12H\n" +
+	"\rremove_upload\x18\xc2\x02 \x01(\v2 .consort.command.v1.RemoveUploadH\x00R\fremoveUpload\x127\n" +
 	"\aretract\x18F \x01(\v2\x1b.consort.command.v1.RetractH\x00R\aretract\x12;\n" +
 	"\tmark_seen\x18P \x01(\v2\x1c.consort.command.v1.MarkSeenH\x00R\bmarkSeen\x12;\n" +
 	"\tsave_user\x18d \x01(\v2\x1c.consort.command.v1.SaveUserH\x00R\bsaveUser\x12J\n" +
@@ -11150,7 +11400,23 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05WHOLE\x10\x01\x12\n" +
 	"\n" +
 	"\x06NUMBER\x10\x02\x12\v\n" +
-	"\aBOOLEAN\x10\x03\"z\n" +
+	"\aBOOLEAN\x10\x03\"w\n" +
+	"\vBeginUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1a\n" +
+	"\bmetadata\x18\x05 \x01(\tR\bmetadata\"k\n" +
+	"\fFinishUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x02 \x01(\x03R\tcreatedUs\x12,\n" +
+	"\x04file\x18\x03 \x01(\v2\x18.consort.command.v1.FileR\x04file\"T\n" +
+	"\fRemoveUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x02 \x01(\x03R\tcreatedUs\x12\x15\n" +
+	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs\"z\n" +
 	"\x0eHoldSweepFiles\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -11280,7 +11546,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 116)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 119)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -11389,22 +11655,25 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*SetClosed)(nil),               // 104: consort.command.v1.SetClosed
 	(*PutFirst)(nil),                // 105: consort.command.v1.PutFirst
 	(*Value)(nil),                   // 106: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 107: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 108: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 109: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 110: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 111: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 112: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 113: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 114: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 115: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 116: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 117: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 118: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 119: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 120: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 121: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 122: consort.command.v1.RowOfSweep.Source
+	(*BeginUpload)(nil),             // 107: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),            // 108: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),            // 109: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),          // 110: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 111: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 112: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 113: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 114: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 115: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 116: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 117: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 118: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 119: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 120: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 121: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 122: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 123: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 124: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 125: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -11445,125 +11714,129 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	78,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
 	79,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	33,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	80,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	81,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	83,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	84,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	85,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	86,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	88,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	89,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	93,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	94,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	95,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	92,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	101, // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	102, // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	103, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	90,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	91,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	96,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	97,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	99,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	100, // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	104, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	105, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	26,  // 61: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	23,  // 62: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	24,  // 63: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	25,  // 64: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	30,  // 65: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	31,  // 66: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	107, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	108, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	109, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	110, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	111, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	112, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	49,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	50,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	87,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	114, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	117, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	119, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	18,  // 79: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	37,  // 80: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	38,  // 81: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
-	0,   // 82: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	118, // 83: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 84: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 85: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 86: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 87: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 88: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 89: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 90: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 91: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 92: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 93: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	61,  // 94: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 95: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	36,  // 96: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
-	27,  // 97: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 98: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 99: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 100: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	39,  // 101: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	113, // 102: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 103: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 104: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 105: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	39,  // 106: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	51,  // 107: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	48,  // 108: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	53,  // 109: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	54,  // 110: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	55,  // 111: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	57,  // 112: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	58,  // 113: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	59,  // 114: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	61,  // 115: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	66,  // 116: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	59,  // 117: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	56,  // 118: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	59,  // 119: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	56,  // 120: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	66,  // 121: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	63,  // 122: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	106, // 123: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	59,  // 124: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	56,  // 125: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	66,  // 126: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	71,  // 127: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	40,  // 128: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	82,  // 129: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	82,  // 130: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 131: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	98,  // 132: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 133: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 134: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	61,  // 135: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	61,  // 136: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 137: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	101, // 138: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	121, // 139: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	40,  // 140: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	122, // 141: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	115, // 142: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	40,  // 143: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	54,  // 144: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	63,  // 145: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	116, // 146: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	61,  // 147: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	116, // 148: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 149: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	120, // 150: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	86,  // 151: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	152, // [152:152] is the sub-list for method output_type
-	152, // [152:152] is the sub-list for method input_type
-	152, // [152:152] is the sub-list for extension type_name
-	152, // [152:152] is the sub-list for extension extendee
-	0,   // [0:152] is the sub-list for field type_name
+	107, // 38: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	108, // 39: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	109, // 40: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	80,  // 41: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	81,  // 42: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	83,  // 43: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	84,  // 44: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	85,  // 45: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	86,  // 46: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	88,  // 47: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	89,  // 48: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	93,  // 49: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	94,  // 50: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	95,  // 51: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	92,  // 52: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	101, // 53: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	102, // 54: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	103, // 55: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	90,  // 56: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	91,  // 57: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	96,  // 58: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	97,  // 59: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	99,  // 60: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	100, // 61: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	104, // 62: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	105, // 63: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	26,  // 64: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	23,  // 65: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	24,  // 66: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	25,  // 67: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	30,  // 68: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	31,  // 69: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	110, // 70: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	111, // 71: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	112, // 72: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	113, // 73: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	114, // 74: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	115, // 75: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	49,  // 76: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	50,  // 77: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	87,  // 78: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	117, // 79: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	120, // 80: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	122, // 81: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	18,  // 82: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	37,  // 83: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	38,  // 84: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 85: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	121, // 86: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	11,  // 87: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 88: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	20,  // 89: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	27,  // 90: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 91: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 92: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	32,  // 93: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	29,  // 94: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	28,  // 95: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	28,  // 96: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	61,  // 97: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	27,  // 98: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	36,  // 99: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	27,  // 100: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	28,  // 101: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	34,  // 102: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	35,  // 103: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	39,  // 104: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	116, // 105: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	27,  // 106: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	28,  // 107: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	34,  // 108: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	39,  // 109: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	51,  // 110: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	48,  // 111: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	53,  // 112: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	54,  // 113: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	55,  // 114: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	57,  // 115: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	58,  // 116: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	59,  // 117: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	61,  // 118: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 119: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	59,  // 120: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	56,  // 121: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	59,  // 122: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	56,  // 123: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	66,  // 124: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	63,  // 125: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	106, // 126: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	59,  // 127: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	56,  // 128: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	66,  // 129: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	71,  // 130: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	40,  // 131: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	82,  // 132: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	82,  // 133: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	4,   // 134: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	98,  // 135: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	4,   // 136: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	5,   // 137: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	61,  // 138: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	61,  // 139: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	61,  // 140: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	27,  // 141: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	101, // 142: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	124, // 143: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	40,  // 144: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	125, // 145: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	118, // 146: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	40,  // 147: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	54,  // 148: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	63,  // 149: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	119, // 150: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	61,  // 151: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	119, // 152: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	6,   // 153: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	123, // 154: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	86,  // 155: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	156, // [156:156] is the sub-list for method output_type
+	156, // [156:156] is the sub-list for method input_type
+	156, // [156:156] is the sub-list for extension type_name
+	156, // [156:156] is the sub-list for extension extendee
+	0,   // [0:156] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -11610,6 +11883,9 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_ForgetContent)(nil),
 		(*Command_ExpireRequests)(nil),
 		(*Command_HoldFolder)(nil),
+		(*Command_BeginUpload)(nil),
+		(*Command_FinishUpload)(nil),
+		(*Command_RemoveUpload)(nil),
 		(*Command_Retract)(nil),
 		(*Command_MarkSeen)(nil),
 		(*Command_SaveUser)(nil),
@@ -11659,15 +11935,15 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[76].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[78].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[101].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[102].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[104].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[105].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   116,
+			NumMessages:   119,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

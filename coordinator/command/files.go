@@ -23,6 +23,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetUpdateJob().GetSetParameters())
 	files = addInputs(files, c.GetResolveJob().GetInputs())
 	files = addFiles(files, c.GetStageManifest().GetFiles())
+	files = addFiles(files, []*File{c.GetFinishUpload().GetFile()})
 	files = addFiles(files, c.GetHoldFolder().GetFiles())
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})

@@ -39,6 +39,8 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.GetBeginUpload() != nil, c.GetFinishUpload() != nil, c.GetRemoveUpload() != nil:
+		return LevelData
 	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil, c.usesSums(), c.usesSitePlans():
 		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":

@@ -61,6 +61,9 @@ func (h *Housekeeper) removeStray(ctx context.Context, now time.Time, next *earl
 	if err := h.expireSweeps(ctx, now); err != nil {
 		return fmt.Errorf("expire the files of sweeps: %w", err)
 	}
+	if err := h.expireUploads(ctx, now); err != nil {
+		return fmt.Errorf("expire uploads: %w", err)
+	}
 	return h.removeUnrecorded(ctx)
 }
 

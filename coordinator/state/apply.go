@@ -234,6 +234,12 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.putFirst(body.PutFirst)
 	case *command.Command_HoldFolder:
 		return t.holdFolder(body.HoldFolder)
+	case *command.Command_BeginUpload:
+		return t.beginUpload(body.BeginUpload)
+	case *command.Command_FinishUpload:
+		return t.finishUpload(body.FinishUpload)
+	case *command.Command_RemoveUpload:
+		return t.removeUpload(body.RemoveUpload)
 	case *command.Command_ForgetContent:
 		return t.forgetContent(body.ForgetContent)
 	case *command.Command_ExpireRequests:

@@ -92,7 +92,7 @@ func (t *tx) updateUsage(before, after *Job) {
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.coreSecondsAt(t.now) == 0 {
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.coreSecondsAt(t.now) == 0 {
 		t.delete(keyUsage(owner))
 		return
 	}
@@ -138,6 +138,9 @@ func (u *Usage) OverLimitText(bytes, limit int64) string {
 	what, advice := "jobs", "old jobs"
 	if u.DefinitionBytes > 0 {
 		what, advice = "jobs and codes", "old jobs or drafts"
+	}
+	if u.Uploads > 0 {
+		advice += ", or the uploads that consort upload ls shows"
 	}
 	return fmt.Sprintf("the files of your %s would need %s, and the limit is %s; delete %s",
 		what, config.Size(bytes).Decimal(), config.Size(limit).Decimal(), advice)

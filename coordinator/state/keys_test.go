@@ -75,6 +75,8 @@ func TestKeys(t *testing.T) {
 		{"use of a draft", keyDraftUse("f", "1"), "28660001" + "000000020000000000000000"},
 		{"jobs of a draft", prefixDraftJobs("f", "1"), "26660001" + "000000020000000000000000"},
 		{"owned input", keyOwnedInput("al", 1, sum), "23616c0001" + "fffffffffffffffe" + sum},
+		{"upload", keyUpload("ab"), "3661620001"},
+		{"uploads of an owner", prefixUploads("al").text("ab"), "37616c000161620001"},
 		{"last backup", keyBackup(), "40"},
 		{"migration", keyMigration(), "25"},
 		{"closed definition", keyClosed("fold"), "31666f6c640001"},
