@@ -3165,6 +3165,7 @@ type Content struct {
 	Size          int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
 	ZeroSinceUs   int64                  `protobuf:"varint,2,opt,name=zero_since_us,json=zeroSinceUs,proto3" json:"zero_since_us,omitempty"` // since when it has no reference; 0 while it has one
 	Refs          int64                  `protobuf:"varint,3,opt,name=refs,proto3" json:"refs,omitempty"`                                    // number of holders
+	AtSite        bool                   `protobuf:"varint,360,opt,name=at_site,json=atSite,proto3" json:"at_site,omitempty"`                // only a site has the file, and only that site vouches for hash and size
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3218,6 +3219,13 @@ func (x *Content) GetRefs() int64 {
 		return x.Refs
 	}
 	return 0
+}
+
+func (x *Content) GetAtSite() bool {
+	if x != nil {
+		return x.AtSite
+	}
+	return false
 }
 
 // Folder says how many of its files the list of a folder holds.
@@ -5498,11 +5506,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1f\n" +
 	"\vby_operator\x18\x04 \x01(\bR\n" +
 	"byOperator\x12\x19\n" +
-	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"U\n" +
+	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"o\n" +
 	"\aContent\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\rzero_since_us\x18\x02 \x01(\x03R\vzeroSinceUs\x12\x12\n" +
-	"\x04refs\x18\x03 \x01(\x03R\x04refs\":\n" +
+	"\x04refs\x18\x03 \x01(\x03R\x04refs\x12\x18\n" +
+	"\aat_site\x18\xe8\x02 \x01(\bR\x06atSite\":\n" +
 	"\x06Folder\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"j\n" +
