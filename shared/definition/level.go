@@ -23,7 +23,7 @@ const (
 	LevelImports = 6
 	// LevelTests adds [[test]].
 	LevelTests = 7
-	// LevelData adds the keys that needsData lists.
+	// LevelData adds the keys that needsData lists, s3:// addresses, and inputs that need a credential.
 	LevelData = 8
 
 	// KnownLevel is the level of this program.
@@ -32,7 +32,7 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
-	if d.needsData() {
+	if d.needsData() || d.namesS3() {
 		return LevelData
 	}
 	if d.Tests != nil {

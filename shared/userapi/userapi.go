@@ -107,7 +107,8 @@ type JobList struct {
 
 // Error is the reason why a job or an attempt failed.
 type Error struct {
-	Class   string `json:"class"` // user, definition, site-transient, site-config, transfer, preempted, lost, quota
+	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential
+	Class   string `json:"class"`
 	Message string `json:"message"`
 }
 
