@@ -53,6 +53,13 @@ func (c *Client) Secrets(ctx context.Context, ref Ref) ([]siteapi.Parameter, err
 	return answer.Parameters, err
 }
 
+// Credential returns a credential that an input of the attempt names.
+func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi.Credential, error) {
+	r := &request{method: http.MethodGet, path: path(ref, "credentials/"+url.PathEscape(name)), timeout: smallTimeout}
+	answer := new(siteapi.Credential)
+	return answer, c.repeatCall(ctx, r, answer)
+}
+
 // Report sends the progress of an attempt once. It is only for users who watch the job, so the caller may drop it.
 func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (siteapi.Answer, error) {
 	var answer siteapi.Answer
