@@ -312,6 +312,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
+		WallClock: s.cfg.WallClock,
 	})
 	leases.attempts = s.attempts
 	return nil

@@ -72,7 +72,7 @@ var layers = [][]string{
 	{"coordinator/api"},
 	{"coordinator/sweeps/export", "coordinator/sitetests", "coordinator/sitestatus"},
 	{"coordinator/scheduler", "coordinator/housekeeping", "coordinator/provenance", "coordinator/sweeps",
-		"coordinator/imports", "coordinator/attention"},
+		"coordinator/imports", "coordinator/attention", "coordinator/credentials"},
 	{"coordinator/scheduler/queue"},
 	{"coordinator/jobs"},
 	{"coordinator/attempts", "coordinator/datalink"},

@@ -35,6 +35,7 @@ import (
 // State reads the replicated state.
 type State interface {
 	Level() uint32
+	Accounts() *state.Accounts
 	View(func(*state.View) error) error
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
@@ -81,6 +82,8 @@ type Config struct {
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.
 	Now func() time.Time
+	// WallClock is this node's wall clock.
+	WallClock func() time.Time
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.

@@ -122,7 +122,7 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 		case a.Cancelling:
 			answer.Cancel = append(answer.Cancel, ref)
 		case !isListed:
-			if lease := s.leaseFor(ctx, ref, r.WorkFolderID); lease != nil {
+			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {
 				answer.Leases = append(answer.Leases, *lease)
 			}
 		case s.overran(&a, info):
@@ -166,7 +166,7 @@ func (s *Service) abortOverrun(ctx context.Context, a *state.OpenAttempt) error 
 // leaseFor returns the lease of an attempt that the site does not list. An unconfirmed one is new to the site, or
 // its answer was lost. A confirmed one was forgotten, and the site must look for it (Adopt). The lease is nil if the
 // attempt had to be ended instead.
-func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFolder string) *siteapi.Lease {
+func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.AttemptRef, workFolder string) *siteapi.Lease {
 	unconfirmed := s.isUnconfirmed(ref)
 	lease, err := s.readLease(ref)
 	if err == nil && unconfirmed {
@@ -188,6 +188,9 @@ func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFold
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder
 		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it uses another work folder now", false))
+		return nil
+	case unconfirmed && !s.mayHaveCredentials(site, lease):
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it may not have a credential of the job", false))
 		return nil
 	}
 	lease.Adopt = !unconfirmed

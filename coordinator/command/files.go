@@ -28,6 +28,7 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})
 	files = addFiles(files, c.GetSaveSweep().GetSecrets())
+	files = addFiles(files, []*Parameter{c.GetSaveCredential().GetCredential().GetSecret()})
 	for _, job := range slices.Concat(c.GetStartRows().GetJobs(), c.GetStartTests().GetJobs()) {
 		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
 	}

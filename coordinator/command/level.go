@@ -41,6 +41,8 @@ func (c *Command) NeededLevel() uint32 {
 	switch {
 	case c.GetBeginUpload() != nil, c.GetFinishUpload() != nil, c.GetRemoveUpload() != nil:
 		return LevelData
+	case c.usesCredentials():
+		return LevelData
 	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil, c.usesSums(), c.usesSitePlans():
 		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":

@@ -314,7 +314,7 @@ func inputReferences(d *definition.Definition, given map[string][]string) map[st
 		}
 		for _, text := range texts {
 			if text != "" { // an empty file field of a web form
-				references[name] = append(references[name], definition.ParseReference(text))
+				references[name] = append(references[name], d.Input(name).ParseReference(text))
 			}
 		}
 	}

@@ -97,12 +97,15 @@ func (s *Service) input(
 		}
 		return s.jobInput(ctx, p, d, declared, ref, r, lists)
 	}
+	if ref.Kind == definition.FromURL && siteapi.IsS3(ref.Ref) && s.cfg.State.Level() < command.LevelData {
+		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade", command.LevelData)
+	}
 	return fetchedInput(declared, ref)
 }
 
 // urlInput returns an input that the site fetches. Its hash is known only then.
 func urlInput(name, text string) ([]*command.Input, error) {
-	u, err := siteapi.ParseURL(text)
+	u, err := siteapi.ParseInputURL(text)
 	if err != nil {
 		return nil, invalidInput(name, "%v", err)
 	}

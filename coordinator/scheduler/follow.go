@@ -148,7 +148,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, err
 	}
 	s.checkCode(v, needs.Code())
-	needs.AddSoftware(s.definitions[needs.Code()])
+	needs = s.queuedNeeds(needs).AddSoftware(s.definitions[needs.Code()])
 	s.queue.Put(queue.Job{
 		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
 	})
@@ -251,6 +251,7 @@ type siteRules struct {
 
 	downtime    downtime
 	failedTests string // name@version, with spaces between them
+	keyExposed  bool
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -259,7 +260,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 		return siteRules{}, err
 	}
 	accounts := s.cfg.State.Accounts()
-	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion()}
+	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion(), keyExposed: site.IsKeyExposed()}
 	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
 	if month := s.month(); accounts.HasSpentBudget(name, month) {
@@ -277,6 +278,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 // applyRules adds rules of the coordinators to a site's own ones.
 func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
 	site.Downtime, site.FailedTests = rules.downtime.at(s.cfg.Now()), strings.Fields(rules.failedTests)
+	site.KeyExposed = rules.keyExposed
 	if rules.closed != "" {
 		closed := *site.Poll
 		closed.Drain, closed.Problem = true, rules.closed

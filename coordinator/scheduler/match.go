@@ -94,6 +94,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 	since := time.Since(s.reviewed)
 	if s.rights != s.cfg.State.Accounts().RightsVersion() { // at once, so that no job starts above a budget
 		more = s.reviewOwners()
+		more = s.reviewCredentials() || more
 	}
 	switch {
 	case s.unreviewed && since < reviewPause:
@@ -111,6 +112,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 		s.cfg.Logger.Error("look at sites and definitions", "error", err)
 	}
 	more = s.reviewOwners() || more
+	more = s.reviewCredentials() || more
 	s.queue.Regroup()
 	s.queue.KeepRoom(s.cfg.Now())
 	return more, 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
@@ -83,6 +84,8 @@ type Scheduler struct {
 	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
 	rights  uint64          // version of the accounts at the last reviewOwners
 
+	credentials map[string][]*command.Credential // of the owners of queued jobs with URLs, as the queue knows them
+
 	// The others are used by Run alone.
 	definitions   map[shape.Code]*definition.Definition // nil for one that cannot be read
 	began         time.Time
@@ -107,7 +110,7 @@ func (s *Scheduler) reset() {
 	s.queue = queue.New(s.cfg.State.Accounts().FairGroup)
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
 	s.definitions = map[shape.Code]*definition.Definition{}
-	s.stopped = map[string]bool{}
+	s.stopped, s.credentials = map[string]bool{}, map[string][]*command.Credential{}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.

@@ -28,6 +28,8 @@ type Needs struct {
 	resources unique.Handle[resources]
 	owner     unique.Handle[string]
 	urls      []string // inputs that the site fetches
+
+	credentials string // see Shape
 }
 
 // Code is the code of a job: a version of a definition.

@@ -39,6 +39,8 @@ const (
 	RuleSoftware  Rule = "software"
 	RuleURL       Rule = "url" // the site may not fetch an input
 	RuleSlots     Rule = "slots"
+
+	RuleCredential Rule = "credential" // the site may not have a credential that an input needs
 )
 
 // Reason is why a site cannot run a job.
@@ -119,6 +121,8 @@ func (r *Reason) Text() string {
 		return fmt.Sprintf("the job needs %s, and it has %s", need, limit)
 	case RuleURL:
 		return "it may not fetch " + cmp.Or(need, "an input of the job")
+	case RuleCredential:
+		return r.credentialText()
 	case RuleSlots:
 		return "it offers no slots for jobs"
 	}

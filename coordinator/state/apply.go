@@ -270,6 +270,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.markNotified(body.MarkNotified)
 	case *command.Command_SetWebhook:
 		return t.setWebhook(body.SetWebhook)
+	case *command.Command_SaveCredential:
+		return t.saveCredential(body.SaveCredential)
+	case *command.Command_DeleteCredential:
+		return t.deleteCredential(body.DeleteCredential)
 	case *command.Command_SetAlerts:
 		return t.setAlerts(body.SetAlerts)
 	case *command.Command_Retract:

@@ -248,7 +248,8 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
 	}
-	needsUser := class == definition.ClassQuota || class == definition.ClassLost && retry.GetLost() != "stop"
+	needsUser := class == definition.ClassQuota || class == definition.ClassCredential ||
+		class == definition.ClassLost && retry.GetLost() != "stop"
 
 	switch {
 	case class == definition.ClassRunLimit:

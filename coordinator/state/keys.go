@@ -29,7 +29,7 @@ const Format = 5
 //	holder  the owner of a reference to a file: "j" id u64 (inputs of a job: epoch 0; outputs of an attempt: its epoch),
 //	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest),
 //	        "f" sha (files of a folder: its list), "s" id kind (plan, secrets and inputs of a sweep),
-//	        "u" text (finished uploads: their owner)
+//	        "u" text (finished uploads: their owner), "8" text (secrets of credentials: their user)
 //
 // The comments show the parts and, after them, the value. Keys that list something have no value: they are indexes.
 // TestKeys fixes the bytes.
@@ -157,6 +157,7 @@ const (
 	holderFolder     = 'f'
 	holderSweep      = 's'
 	holderUploads    = 'u'
+	holderUser       = '8'
 )
 
 // The kinds of tagSearch, with the texts of each.
@@ -369,6 +370,8 @@ func logHolder(id string, epoch uint64) holder {
 }
 
 func folderHolder(list string) holder { return holder(newKey(holderFolder).sha(list)) }
+
+func userHolder(name string) holder { return holder(newKey(holderUser).text(name)) }
 
 func definitionHolder(digest string) holder {
 	return holder(newKey(holderDefinition).text(digest))

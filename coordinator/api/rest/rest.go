@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
+	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
@@ -50,6 +51,7 @@ type Config struct {
 	Provenance  *provenance.Service
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
+	Credentials *credentials.Service
 	Usage       *usage.Service
 	Imports     *imports.Service
 	Notices     *notify.Service

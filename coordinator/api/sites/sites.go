@@ -54,6 +54,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	a := r.Group("/sites/v1/attempts/:job/:epoch")
 	a.Get("/content/:sha256", h.getContent)
 	a.Get("/secrets", h.getSecrets)
+	a.Get("/credentials/:name", h.getCredential)
 	a.Post("/report", h.report)
 	a.Post("/return", h.returnLease)
 	a.Post("/offsets", h.getOffsets)
@@ -191,6 +192,19 @@ func (h *Handlers) getSecrets(c *fiber.Ctx) error {
 		return err
 	}
 	answer, err := h.Attempts.Secrets(request.Context(c), a)
+	if err != nil {
+		return err
+	}
+	c.Set(fiber.HeaderCacheControl, "no-store")
+	return c.JSON(answer)
+}
+
+func (h *Handlers) getCredential(c *fiber.Ctx) error {
+	a, err := h.authenticateAttempt(c)
+	if err != nil {
+		return err
+	}
+	answer, err := h.Attempts.Credential(request.Context(c), a, strings.Clone(c.Params("name")))
 	if err != nil {
 		return err
 	}

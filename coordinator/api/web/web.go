@@ -29,6 +29,7 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
+	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
@@ -42,6 +43,7 @@ var templates embed.FS
 // Config has the services that the pages use.
 type Config struct {
 	Accounts    *accounts.Service
+	Credentials *credentials.Service
 	Jobs        *jobs.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
@@ -91,6 +93,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/account/keep", h.postKeep)
 	r.Post("/account/tokens", h.postToken)
 	r.Post("/account/revoke", h.postRevoke)
+	r.Post("/account/credentials", h.postCredential)
 	r.Post("/account/disconnect", h.postDisconnect)
 
 	r.Get("/jobs", h.getJobs)

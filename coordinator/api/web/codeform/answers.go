@@ -199,7 +199,7 @@ func (f *codeForm) addEarlierValues(form *request.Form) {
 	inputs := map[string]bool{}
 	for _, field := range f.repetition(slices.Collect(maps.Keys(form.Values))).Fields {
 		in := f.code.Input(field.Name)
-		if in != nil && !in.IsText(definition.ParseReference(field.Value)) && f.earlier.Definition.Input(field.Name) != nil {
+		if in != nil && !in.IsText(in.ParseReference(field.Value)) && f.earlier.Definition.Input(field.Name) != nil {
 			inputs[field.Name] = true
 		} else {
 			form.Add(field.Name, field.Value)

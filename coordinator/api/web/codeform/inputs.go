@@ -119,7 +119,7 @@ func (f *codeForm) readReferences(answer *inputAnswer, in *definition.Input, for
 			continue
 		}
 		text = f.Jobs.ResolveLink(f.ctx, f.user, in, text)
-		kind := definition.ParseReference(text).Kind
+		kind := in.ParseReference(text).Kind
 		if kind == definition.FromID && !in.Takes(kind) { // the form has no field for it
 			kind = definition.FromJob
 		}
