@@ -123,7 +123,7 @@ Environment variables, used where the flag is not given:
 		root.AddCommand(cmd)
 	}
 	for _, cmd := range []*cobra.Command{a.tokenCommand(), a.userCommand(), a.groupCommand(), a.accessCommand(),
-		a.auditCommand(), a.loginCommand(), a.logoutCommand()} {
+		a.auditCommand(), a.loginCommand(), a.logoutCommand(), a.credentialCommand()} {
 		cmd.GroupID = groupAccounts
 		root.AddCommand(cmd)
 	}

@@ -44,7 +44,7 @@ Set inputs with -f:
                               It needs all rows, unless you add --partial or write RESULT:partial
   -f NAME=consort:JOB/input:INPUT
                               an input of an earlier job
-  -f NAME=URL                 an http or https URL, which the site fetches
+  -f NAME=URL                 an http, https or s3 URL, which the site fetches; for a login, see consort credential
 
 With --like JOB, repeat a job except for what you give: the same version, parameters, inputs, resources, label and
 sites. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
