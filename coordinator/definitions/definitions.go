@@ -60,6 +60,8 @@ type Service struct {
 	files Files
 	guard *auth.Guard
 
+	schemas sync.Map // *inputschema.Schema by *definition.Input
+
 	mu           sync.Mutex
 	parsed       map[string]*definition.Definition // by name@version
 	cache        map[string]*Published             // results of Get, by its argument
@@ -92,6 +94,9 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	body.NeedsFolders = d.Level() >= definition.LevelFolders
 	body.ReturnsValues = d.HasValuesKey
 	if err := s.checkLevel(ctx, c, d); err != nil {
+		return err
+	}
+	if err := checkSchemas(bundle); err != nil {
 		return err
 	}
 	for _, f := range bundle.Files {

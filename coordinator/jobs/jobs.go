@@ -83,6 +83,8 @@ type Service struct {
 	members memberCache
 	shared  sharedReads
 	runs    runStats
+
+	checkedFiles checkedFiles
 }
 
 // New returns a Service.

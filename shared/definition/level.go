@@ -60,7 +60,7 @@ func (d *Definition) Level() int {
 
 // needsData reports whether the definition has a key or a form of LevelData.
 func (d *Definition) needsData() bool {
-	return false
+	return d.HasInputKeys
 }
 
 // needsImports reports whether the definition has a key or a form of LevelImports.
@@ -82,4 +82,13 @@ func (d *Definition) setsOnceReserved() bool {
 		_, isSet := d.Run.Environment[name]
 		return isSet
 	})
+}
+
+// ResourcesLevel returns the lowest level of an agent that accepts a job with these resources. Agents before LevelData
+// take the default of an open resource for its maximum.
+func (l Limits) ResourcesLevel(cores int, memoryBytes int64) int {
+	if l.OpenCores && cores > l.Cores.Default || l.OpenMemory && memoryBytes > int64(l.Memory.Default) {
+		return LevelData
+	}
+	return LevelFirst
 }
