@@ -256,6 +256,7 @@ type Output struct {
 	TypeByEnding bool         `toml:"-" json:"type_by_ending,omitempty"` // ContentType is the default; see TypeOf
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	DerivedFrom  []string     `toml:"derived_from" json:"derived_from,omitzero"` // nil: every Main input
+	Stay         bool         `toml:"stay" json:"stay,omitempty"`                // it is not sent if its site has room
 
 	Values    bool            `toml:"values" json:"values,omitempty"` // the file has values that the code returns
 	Described []ReturnedValue `toml:"value" json:"value,omitempty"`
