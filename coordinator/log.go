@@ -141,6 +141,9 @@ func (s *Server) publish(events []state.Event) {
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site}
+		if e.Kind == state.StayEvent {
+			out[i].Site = state.StayTopic(e.Site)
+		}
 		if e.Kind == state.JobEvent || e.Kind == state.SweepEvent {
 			out[i].Owner = watch.Owner(e.Owner)
 		}

@@ -28,7 +28,10 @@ func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) 
 		return nil, err
 	}
 	answer.SFTP = s.cfg.SFTP()
-	return answer, nil
+	if r.Wait == 0 {
+		answer.Stays, err = s.hasStays(site)
+	}
+	return answer, err
 }
 
 // sitePoll is a poll on its way to the leader. After a change of leader, it waits at the new one for the rest of its time.
@@ -175,6 +178,9 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 	var missing *MissingFile
 	switch {
 	case errors.Is(err, state.ErrNotFound): // the job was deleted just now
+		return nil
+	case errors.Is(err, errStayElsewhere):
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, err.Error(), false))
 		return nil
 	case errors.As(err, &missing) && unconfirmed:
 		s.warn("take back a lease", ref, errors.Join(err, s.takeBack(ctx, ref, missing.Error(), true)))

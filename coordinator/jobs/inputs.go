@@ -242,6 +242,23 @@ func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command
 func (s *Service) resultInput(
 	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
 ) ([]*command.Input, error) {
+	inputs, err := s.filesOfResult(ctx, j, declared, result, member, lists)
+	if err != nil {
+		return nil, err
+	}
+	stay := j.Output(result).Stay
+	if stay.IsGone() {
+		return nil, invalidInput(declared.Name, "result %s of job %s %s", result, j.Id, stay.Text())
+	}
+	for _, in := range inputs {
+		in.Stayed = stay.IsUnsent()
+	}
+	return inputs, nil
+}
+
+func (s *Service) filesOfResult(
+	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
+) ([]*command.Input, error) {
 	job, name := j.Id, declared.Name
 	out := j.Output(result)
 	switch {

@@ -65,6 +65,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	case err != nil:
 		return err.Error()
 	}
+	if why := s.explainStays(j.Id, needs); why != "" {
+		return why
+	}
 	refusals, possible := s.refusals(needs)
 	switch {
 	case possible && needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData:

@@ -27,11 +27,14 @@ const (
 // round brings the queue up to date and gives jobs to the sites. It returns when the next round is due, 0 if only an
 // event makes one necessary.
 func (s *Scheduler) round(ctx context.Context, grants *sync.WaitGroup) (nextUs int64) {
-	jobs, others := s.cfg.Changes.take()
+	jobs, others, stays := s.cfg.Changes.take()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	waiting := s.update(jobs)
 	everything, wait := s.review(others)
+	moved, staysWait := s.reviewStays(stays)
+	waiting, wait = append(waiting, moved...), sooner(wait, staysWait)
+	s.wantStays(ctx, grants)
 
 	if low, _, err := s.cfg.Files.LowSpace(); err != nil || low {
 		s.paused = true // there is no room for results

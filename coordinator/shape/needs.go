@@ -23,6 +23,7 @@ type Needs struct {
 	Wanted  []string // names or tags: only sites with one of these may run the job; empty: all may
 	Avoided []string // names or tags of sites that must not run it
 	Failed  []string // sites where the job failed by the site's fault; another one should try first
+	Home    string   // the only site that has its inputs; empty: all can get them
 
 	code      unique.Handle[Code]
 	resources unique.Handle[resources]

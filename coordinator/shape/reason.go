@@ -55,6 +55,11 @@ type Reason struct {
 	code        unique.Handle[Code]
 }
 
+// IsPassing reports whether the site is expected to accept the job again without a change of its rules.
+func (r *Reason) IsPassing() bool {
+	return r.Rule == RuleProblem || r.Rule == RuleDrain || r.Rule == RuleDowntime
+}
+
 // maxProblem is the greatest length in bytes of a site's message in a text.
 const maxProblem = 500
 

@@ -22,6 +22,7 @@ type Shape struct {
 	avoided   string // see joinLines
 
 	credentials string // for each that the job needs, its name and its sites, with tabs between them; see joinLines
+	home        string // see Needs.Home
 }
 
 // Site is a site that has polled.
@@ -109,7 +110,7 @@ func (n *Needs) MayContinue(p *siteapi.PollRequest) bool {
 func (n *Needs) exact() Shape {
 	return Shape{
 		code: n.code, resources: n.resources, runLimit: n.RunLimit, owner: n.owner.Value(),
-		wanted: joinLines(n.Wanted), avoided: joinLines(n.Avoided), credentials: n.credentials,
+		wanted: joinLines(n.Wanted), avoided: joinLines(n.Avoided), credentials: n.credentials, home: n.Home,
 	}
 }
 
@@ -119,6 +120,8 @@ func (s *Shape) check(site *Site) Reason {
 	switch {
 	case !site.isOpenTo(s.owner):
 		return Reason{Rule: RuleUser}
+	case s.home != "" && s.home != site.Name:
+		return Reason{Rule: RuleNotWanted, what: s.home}
 	case s.avoided != "" && site.isNamed(s.avoided):
 		return Reason{Rule: RuleAvoided}
 	case s.wanted != "" && !site.isNamed(s.wanted):

@@ -232,6 +232,8 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.remove(body.Remove)
 	case *command.Command_PutFirst:
 		return t.putFirst(body.PutFirst)
+	case *command.Command_ChangeStay:
+		return t.changeStay(body.ChangeStay)
 	case *command.Command_HoldFolder:
 		return t.holdFolder(body.HoldFolder)
 	case *command.Command_BeginUpload:

@@ -41,7 +41,13 @@ func ownBytes(j *Job) int64 {
 	return StoredBytes(j)
 }
 
-func bytesOfInput(in *command.Input) int64 { return in.Size + in.GetFolder().GetListSize() }
+// bytesOfInput is 0 for a result that has stayed at a site. To own it as an input would give access by its hash.
+func bytesOfInput(in *command.Input) int64 {
+	if in.Stayed {
+		return 0
+	}
+	return in.Size + in.GetFolder().GetListSize()
+}
 
 func inputBytes(inputs []*command.Input) (sum int64) {
 	for _, in := range inputs {
@@ -54,7 +60,9 @@ func inputBytes(inputs []*command.Input) (sum int64) {
 
 func outputBytes(outputs []*command.Output) (sum int64) {
 	for _, out := range outputs {
-		sum += out.Size
+		if !out.Stay.IsUnsent() {
+			sum += out.Size
+		}
 	}
 	return sum
 }

@@ -125,6 +125,9 @@ const (
 	tagUpload      = '6' // 6 text:id                                        Upload
 	tagOwnerUpload = '7' // 7 text:owner text:id                             uploads of one owner; the id
 
+	// Results that stay at their sites; from level 10.
+	tagStay = '?' // ? text:site id                                      jobs of whose results the site has a copy
+
 	// Provenance.
 	tagFragment     = 'f' // f id u64:epoch                                  FragmentRecord; deleted with its job
 	tagSiteFragment = 'g' // g text:site u64:number id u64:epoch             fragments by site; never deleted

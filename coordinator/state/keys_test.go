@@ -96,6 +96,7 @@ func TestKeys(t *testing.T) {
 		{"usage", keyUsage("al"), "42616c0001"},
 		{"content", keyContent(sum), "63" + sum},
 		{"folder", keyFolder(sum), "35" + sum},
+		{"stay", keyStay("a", "j"), "3f" + "610001" + "6a"},
 		{"reference of a folder", keyReferenceOf(folderHolder(sum), sum), "4866" + sum + sum},
 		{"unreferenced", keyUnreferenced(1, sum), "7a" + one + sum},
 		{"reference of a job", keyReference(sum, jobHolder(id, 1)), "52" + sum + "6a" + idHex + one},

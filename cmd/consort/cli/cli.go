@@ -216,6 +216,7 @@ func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 	version, _, _ := strings.Cut(a.Version, " ")
 	cfg.UserAgent = "consort/" + version
 	cfg.LearnNodes, cfg.NodesFile = true, a.nodesFile(cfg.Server)
+	cfg.OnItsWay = func(text string) { a.notify("Waiting: %s.", text) }
 	c, err := userapi.New(cfg)
 	if err != nil {
 		return nil, usageError(nil, "%v", err)

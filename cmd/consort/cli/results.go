@@ -25,6 +25,9 @@ func resultRows(results []userapi.Result) [][]string {
 		} else if r.Collection {
 			file = countFiles(r.Files)
 		}
+		if r.Stay != nil {
+			file += " " + r.Stay.Text
+		}
 		rows[i] = []string{r.ID, bytesText(r.Size), r.ContentType, r.SHA256, file}
 	}
 	return rows

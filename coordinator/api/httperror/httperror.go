@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -94,6 +95,9 @@ var rules = []rule{
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},
 	{uploads.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
 	{attempts.ErrUploadAway, http.StatusServiceUnavailable, siteapi.CodeAway},
+	{jobs.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
+	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
+	{jobs.ErrLost, http.StatusGone, "lost"},
 	{jobs.ErrMissing, http.StatusForbidden, "missing-parameters"},
 	{command.ErrIllegalPhase, http.StatusForbidden, "illegal-phase"},
 	{command.ErrOverLimit, http.StatusForbidden, "over-limit"}, // 429 would make clients repeat the request

@@ -51,6 +51,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.EnrolPath, h.enrol)
 	r.Post(siteapi.PollPath, h.poll)
 	r.Post(siteapi.ConfirmPath, h.confirm)
+	r.Post(siteapi.StaysPath, h.stays)
 	a := r.Group("/sites/v1/attempts/:job/:epoch")
 	a.Get("/content/:sha256", h.getContent)
 	a.Get("/secrets", h.getSecrets)
@@ -137,6 +138,22 @@ func (h *Handlers) confirm(c *fiber.Ctx) error {
 		return err
 	}
 	answer, err := h.Attempts.Confirm(request.Context(c), site, r)
+	if err != nil {
+		return err
+	}
+	return c.JSON(answer)
+}
+
+func (h *Handlers) stays(c *fiber.Ctx) error {
+	site, err := h.authenticate(c)
+	if err != nil {
+		return err
+	}
+	var r siteapi.StaysRequest
+	if err := readPoll(c, &r); err != nil {
+		return err
+	}
+	answer, err := h.Attempts.Stays(request.Context(c), site, r)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,9 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 		return httperror.NotFound("the job has no such parameter")
 	}
 	in := nthInput(j, declared.Name, n)
+	if err := h.Jobs.FetchInput(request.Context(c), j, in); err != nil {
+		return err
+	}
 	open := func() (*jobs.File, error) {
 		f, err := h.Jobs.OpenInput(j, declared.Name, n)
 		if err == nil {

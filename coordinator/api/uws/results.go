@@ -70,6 +70,9 @@ func (h *Handlers) sendResult(c *fiber.Ctx, j *jobs.Job, o *command.Output, url 
 		h.linkProvenance(c, prov.ResultID(j.Id, o.Id))
 		return h.sendManifest(c, j, o, url)
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err

@@ -88,6 +88,9 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 	if o == nil {
 		return errNoLink
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err

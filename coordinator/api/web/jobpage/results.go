@@ -49,6 +49,7 @@ type resultView struct {
 	ShowURL           string // shows more of it; "" if all is shown
 	ShowText          string
 	Preview           *filePreview
+	Stay              string // where it is, if the coordinators do not have it
 
 	Pictures    []pictureView // of a collection
 	Members     []memberView  // its other files
@@ -89,6 +90,9 @@ type hduView struct {
 // renderResults returns the results as HTML. It makes them only once for each state of the job.
 func (v *jobView) renderResults(ctx context.Context, d *jobData, hasLog bool) (string, error) {
 	key := fmt.Sprint(d.ResultsEpoch, d.Phase, d.Incomplete, hasLog, d.Notes())
+	if unsent := jobs.Unsent(d.Id, d.Results.GetOutputs()...); len(unsent) > 0 {
+		key += fmt.Sprint(d.Version)
+	}
 	if v.resultsOf == key {
 		return v.results, nil
 	}
@@ -124,7 +128,9 @@ func (v *jobView) makeResults(ctx context.Context, d *jobData, hasLog bool) (*jo
 		r.Files = append(r.Files, *v.resultView(ctx, until, d, o, i < maxPreviews || o.Id == v.options.Show))
 		total += o.Size
 	}
-	r.Size = page.Bytes(total)
+	if r.Size = page.Bytes(total); len(jobs.Unsent(d.Id, d.Results.Outputs...)) > 0 {
+		r.DownloadURL = "" // one click must not move terabytes
+	}
 	return r, ctx.Err()
 }
 
@@ -149,6 +155,9 @@ func (v *jobView) resultView(
 	}
 	if declared := d.Definition.Output(o.Id); declared != nil {
 		r.Name, r.Description = cmp.Or(declared.Title, o.Id), declared.Description
+	}
+	if o.Stay.IsUnsent() {
+		return v.stayingView(d, o, r)
 	}
 	show := "?" + url.Values{"show": {o.Id}}.Encode() + "#" + r.Element
 	if o.Collection {
@@ -189,13 +198,7 @@ func (v *jobView) resultView(
 func (v *jobView) addMembers(
 	ctx context.Context, until time.Time, d *jobData, o *command.Output, r *resultView, show string,
 ) {
-	r.FileName = page.Number(o.Files) + " files"
-	if o.Files == 1 {
-		r.FileName = "1 file"
-	}
-	if o.Folder {
-		r.FileName = "folder " + o.FileName + ", " + r.FileName
-	}
+	r.FileName = filesText(o)
 	n := fewMembers
 	if o.Id == v.options.Show {
 		n = manyMembers
@@ -358,7 +361,7 @@ func (p *filePreview) hasMoreRows() bool {
 func (v *jobView) mainInput(ctx context.Context, until time.Time, d *jobData) *jobResults {
 	for _, in := range d.Spec.Inputs {
 		declared := d.Definition.Input(in.Name)
-		if in.Sha256 == "" || in.Folder != nil || declared == nil || declared.Usage != "Main" {
+		if in.Sha256 == "" || in.Folder != nil || in.Stayed || declared == nil || declared.Usage != "Main" {
 			continue
 		}
 		f, err := v.Jobs.OpenInput(d.Job, in.Name, 0)

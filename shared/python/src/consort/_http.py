@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 import re
+import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -41,6 +42,10 @@ class Temporary(Unreachable):
     def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True) -> None:
         super().__init__(message)
         self.seconds, self.is_of_node = seconds, is_of_node
+
+
+class OnItsWay(Temporary):
+    """A result has stayed at its site, which is sending it."""
 
 
 class Connection:
@@ -95,11 +100,15 @@ class Connection:
     ) -> T:
         """Send a request with the options of requests, and return what `read` makes of the answer."""
         patience = self.retry_for if retry_for is None else retry_for
-        first_error = None
+        first_error, is_announced = None, False
         for tries in itertools.count(1):
             node = self._nodes.current
             try:
                 return self._send_once(method, node, target, read, options)
+            except OnItsWay as error:
+                if not is_announced:
+                    print(f"Waiting: {str(error).removesuffix('; try again later')}.", file=sys.stderr)
+                first_error, is_announced, pause = None, True, error.seconds
             except Temporary as error:
                 if error.is_of_node and self._nodes.leave(node) and tries < len(self._nodes):
                     continue
@@ -163,7 +172,8 @@ def _problem(node: str, answer: requests.Response) -> ConsortError:
 
     if status in _TEMPORARY:
         seconds = re.fullmatch(r"[0-9]+", answer.headers.get("Retry-After", ""))
-        return Temporary(message, int(seconds[0]) if seconds else 0, is_of_node=status != 429)
+        kind = OnItsWay if problem.get("code") == "on-its-way" else Temporary
+        return kind(message, int(seconds[0]) if seconds else 0, is_of_node=status != 429)
     if status < 400:
         return ConsortError(
             f"{node} redirects to {answer.headers.get('Location')}; connect to the server's own address"
