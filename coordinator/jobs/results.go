@@ -48,11 +48,7 @@ func (s *Service) OpenResult(j *Job, o *command.Output) (*File, error) {
 }
 
 // OpenResultFile opens a file of a collection, or the only file of a result, by its path. The caller closes it.
-// It is for a download, so it fetches a result that has stayed at its site.
 func (s *Service) OpenResultFile(ctx context.Context, j *Job, o *command.Output, path string) (*File, error) {
-	if err := s.FetchResults(ctx, j, o); err != nil {
-		return nil, err
-	}
 	switch {
 	case o.Collection:
 		return s.OpenMember(ctx, j, o, path)

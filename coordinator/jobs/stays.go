@@ -15,14 +15,14 @@ import (
 	"consort/shared/uws"
 )
 
-// Errors about a result that has stayed at its site. They are the Kind of a StayError.
+// Errors about a result that has stayed at its site. A StayError wraps one of them.
 var (
 	ErrAtSite   = errors.New("the result is at its site")
 	ErrOnItsWay = errors.New("the result is on its way")
 	ErrLost     = errors.New("the result is lost")
 )
 
-// fetchWait is how long a download waits for a result that its site sends. That is enough for most files of 1 GB.
+// fetchWait is how long a download waits for a result that its site sends.
 const fetchWait = 10 * time.Second
 
 // StayError means that the coordinators do not have a result. Its text is for users.
