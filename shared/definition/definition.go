@@ -74,6 +74,8 @@ type Definition struct {
 	HasValuesKey bool `toml:"-" json:"-"`
 	// HasInputKeys is set if the file has plain options, or a key of examples.go. Programs before LevelData refuse them.
 	HasInputKeys bool `toml:"-" json:"-"`
+	// HasStayKey is set if an output has the key "stay", which programs before LevelData refuse.
+	HasStayKey bool `toml:"-" json:"-"`
 	// FirstSpelling is set by WithFirstSpelling.
 	FirstSpelling bool `toml:"-" json:"-"`
 	// Ignored are unknown tables that the first release accepted. A definition with them loads; authors must remove them.

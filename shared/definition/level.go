@@ -60,7 +60,7 @@ func (d *Definition) Level() int {
 
 // needsData reports whether the definition has a key or a form of LevelData.
 func (d *Definition) needsData() bool {
-	return d.HasInputKeys || slices.ContainsFunc(d.Outputs, func(o Output) bool { return o.Stay })
+	return d.HasInputKeys || d.HasStayKey
 }
 
 // needsImports reports whether the definition has a key or a form of LevelImports.

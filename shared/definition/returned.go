@@ -53,6 +53,7 @@ func (l *lint) checkReturned(d *Definition) {
 	for i, o := range d.Outputs {
 		path := fmt.Sprintf("output[%d]", i)
 		d.HasValuesKey = d.HasValuesKey || o.Values || o.Described != nil || l.where.Has(path+".values")
+		d.HasStayKey = d.HasStayKey || o.Stay || l.where.Has(path+".stay")
 		switch {
 		case o.Values && o.Stay:
 			l.add(path+".stay", "cannot be used with values = true, because the coordinators read the values")
