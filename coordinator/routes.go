@@ -73,7 +73,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
-			SiteStatus: s.siteStatus(guard), Credentials: s.credentials(guard),
+			Uploads: s.resumable, SiteStatus: s.siteStatus(guard), Credentials: s.credentials(guard),
 		}),
 		wheel.Handlers{},
 		provSAP,

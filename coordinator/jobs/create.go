@@ -256,6 +256,10 @@ func (s *Service) check(
 	if err := checkSizes(r); err != nil {
 		return nil, err
 	}
+	r, err := s.takeUploads(ctx, p, d, r)
+	if err != nil {
+		return nil, err
+	}
 	values, problems := d.Check(r.Parameters, requireAll)
 	resolved, deadLinks, err := s.resolveLinks(ctx, p, d, r.Parameters)
 	if err != nil {

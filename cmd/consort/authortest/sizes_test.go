@@ -73,7 +73,7 @@ func TestClientAsksBeforeItSends(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, upload := range map[string]userapi.Upload{
-		"the limit is 2 GiB": {Input: "any", Content: unread{t}, Size: 2049 << 20},
+		"the limit is 1 TiB": {Input: "any", Content: unread{t}, Size: 1<<40 + 1},
 		"has 2000001 bytes":  {Input: "small", Content: unread{t}, Size: 2e6 + 1},
 		"the limit is 1 GB":  {Input: "any", Content: unread{t}, Size: 1e9 + 1},
 		"has 3000000 bytes":  {Input: "small", Content: userapi.Folder{ReaderAt: bytes.NewReader(header.Bytes())}, Size: 4e6},
@@ -93,10 +93,10 @@ func TestExpectContinue(t *testing.T) {
 		length, status int
 	}{
 		{"POST /rest/mine", coordtest.Bob, 2e9, 100},
-		{"POST /rest/mine", coordtest.Bob, 3e9, 413},
+		{"POST /rest/mine", coordtest.Bob, 2e12, 413},
 		{"POST /rest/mine", coordtest.Alice, 200e6, 403},
 		{"POST /rest/mine", "wrong", 10, 401},
-		{"POST " + parameters, coordtest.Bob, 3e9, 413},
+		{"POST " + parameters, coordtest.Bob, 2e12, 413},
 		{"PUT " + parameters + "/small", coordtest.Bob, 2e6, 100},
 		{"PUT " + parameters + "/small", coordtest.Bob, 2e6 + 1, 413},
 		{"POST /api/v1/definitions", coordtest.Alice, 50e6, 100},

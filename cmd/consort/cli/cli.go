@@ -118,7 +118,7 @@ Environment variables, used where the flag is not given:
 		&cobra.Group{ID: GroupServe, Title: "Run a server:"},
 	)
 	for _, cmd := range []*cobra.Command{a.jobCommand(), a.sweepCommand(), a.definitionCommand(), a.siteCommand(),
-		a.provCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
+		a.provCommand(), a.uploadCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
 		cmd.GroupID = GroupUse
 		root.AddCommand(cmd)
 	}

@@ -24,6 +24,7 @@ func TestEveryRoute(t *testing.T) {
 	job := c.useJobs()
 	c.useProvenance(job)
 	c.useSweeps()
+	c.useUploads()
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useAccounts()
@@ -127,6 +128,20 @@ func (c *contract) useSweeps() {
 	c.call(204, "PUT /sweeps/scan/destruction", "{}")
 	c.call(204, "PATCH /sweeps/scan/sharing", `{"addUsers":["bob"]}`)
 	c.call(204, "DELETE /sweeps/scan", "")
+}
+
+func (c *contract) useUploads() {
+	c.call(204, "OPTIONS /uploads", "")
+	upload := "/uploads/" + parse[userapi.ResumableUpload](c.T, c.call(201, "POST /uploads", "", "Upload-Length", "2")).ID
+	for offset, method := range []string{"PATCH", "POST"} {
+		c.Want(204, c.send(coordtest.Request{
+			Method: method, Path: upload, Type: userapi.PieceType, Body: strings.NewReader("x"),
+			Header: map[string][]string{"Upload-Offset": {fmt.Sprint(offset)}, "X-Http-Method-Override": {"PATCH"}},
+		}))
+	}
+	c.call(200, "GET "+upload+"?wait=1", "")
+	c.call(200, "GET /uploads", "")
+	c.call(204, "DELETE "+upload, "")
 }
 
 func (c *contract) useDefinitions() {

@@ -26,6 +26,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
 	"consort/coordinator/provenance"
+	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
@@ -43,6 +44,7 @@ const (
 // Config has the services that the handlers use.
 type Config struct {
 	Jobs        *jobs.Service
+	Uploads     *resumable.Service
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service

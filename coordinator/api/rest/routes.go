@@ -21,6 +21,7 @@ func (h *Handlers) Routes() []route.Group {
 		{Title: "Sweeps", Routes: h.sweepRoutes()},
 		{Title: "Events", Routes: h.eventRoutes()},
 		{Title: "Definitions", Routes: h.definitionRoutes()},
+		{Title: "Uploads", Routes: h.uploadRoutes()}, // after POST /uploads/check, which is no upload
 		{Title: "Provenance", Routes: h.provenanceRoutes()},
 		{Title: "Accounts", Routes: h.accountRoutes()},
 		{Title: "Credentials for archives", Routes: h.credentialRoutes()},
@@ -37,6 +38,7 @@ var PathParameters = map[string]string{
 	"jobs/:id":          "id of the job",
 	"logs/:stream":      "stdout or stderr",
 	"results/:result":   "id of the result",
+	"uploads/:id":       "id of the upload",
 	"links/:link":       "id of the link",
 	"sweeps/:name":      "name or id of the sweep, or OWNER:NAME",
 	"files/:sha256":     "SHA-256 of the file, in hexadecimal",

@@ -133,7 +133,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store 
 	if in == nil {
 		return request.ParseValue(c, name, request.FormLimits())
 	}
-	if request.MediaType(c.Get(fiber.HeaderContentType)) != filelist.TarType {
+	if jobs.MediaType(c.Get(fiber.HeaderContentType)) != filelist.TarType {
 		file := userapi.PlannedFile{Input: in.Name, Name: "the file", Size: request.Length(c)}
 		if err := store.CheckFiles(j.Definition, []userapi.PlannedFile{file}); err != nil {
 			return nil, err

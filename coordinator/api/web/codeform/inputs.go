@@ -315,7 +315,7 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 		URLs: strings.Join(answer.texts[definition.FromURL], "\n"),
 		ByID: has(definition.FromID), IDs: strings.Join(answer.texts[definition.FromID], "\n"),
 		AsText: in.AsText, DefaultText: in.Default,
-		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
+		Accept: accept(in.ContentType),
 		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem, Editor: answer.editor,
 	}
 	if answer.editor != nil && answer.editor.Mistakes != nil {

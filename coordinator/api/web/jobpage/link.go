@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/pki"
 )
 
@@ -56,7 +57,7 @@ func (h *Handlers) getLink(c *fiber.Ctx) error {
 		return httperror.NotFound("the job has no such file")
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
-	address := request.Base(c) + request.EscapePath("open", request.CleanFileName(o.FileName))
+	address := request.Base(c) + request.EscapePath("open", jobs.CleanFileName(o.FileName))
 	link := fileLink{
 		Job: j.Id, Result: o.Id, User: page.LinkUser(request.Principal(c)), AsVOTable: c.Query("as") == "votable",
 	}

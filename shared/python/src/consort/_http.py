@@ -39,9 +39,9 @@ def new_key() -> dict[str, str]:
 class Temporary(Unreachable):
     """An error after which another try makes sense, not before so many seconds."""
 
-    def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True) -> None:
+    def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True, code: str = "") -> None:
         super().__init__(message)
-        self.seconds, self.is_of_node = seconds, is_of_node
+        self.seconds, self.is_of_node, self.code = seconds, is_of_node, code
 
 
 class OnItsWay(Temporary):
@@ -115,7 +115,9 @@ class Connection:
                 first_error = first_error or time.monotonic()
                 pause = max(error.seconds, min(3.0, 0.1 * 2.0 ** min(tries, 5)) * random.uniform(0.5, 1))
                 if time.monotonic() + pause > first_error + patience:
-                    raise Unreachable(str(error)) from None
+                    final = Unreachable(str(error))
+                    final.code = error.code
+                    raise final from None
             time.sleep(pause)
         raise AssertionError("the loop has no end")
 
@@ -173,7 +175,7 @@ def _problem(node: str, answer: requests.Response) -> ConsortError:
     if status in _TEMPORARY:
         seconds = re.fullmatch(r"[0-9]+", answer.headers.get("Retry-After", ""))
         kind = OnItsWay if problem.get("code") == "on-its-way" else Temporary
-        return kind(message, int(seconds[0]) if seconds else 0, is_of_node=status != 429)
+        return kind(message, int(seconds[0]) if seconds else 0, status != 429, problem.get("code", ""))
     if status < 400:
         return ConsortError(
             f"{node} redirects to {answer.headers.get('Location')}; connect to the server's own address"
