@@ -129,6 +129,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.openID(), Logger: s.cfg.Logger.With("part", "pages"),
+		Uploads: s.resumable,
 		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes, Credentials: s.credentials(guard),
 	})
 	if err != nil {

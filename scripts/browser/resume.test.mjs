@@ -44,3 +44,17 @@ play("an upload continues after a lost connection and a reload", async (open) =>
     await rm(folder, { recursive: true });
   }
 });
+
+play("the account page deletes an unfinished upload", async (open) => {
+  const headers = { Authorization: "Bearer " + tokens.alice };
+  const begun = await fetch(servers.guarded + "/api/v1/uploads", {
+    method: "POST",
+    headers: { ...headers, "Upload-Length": "5000", "Upload-Metadata": "filename " + btoa("<b>left.fits") },
+  });
+  const page = await open({ server: servers.guarded, user: "alice", path: "/account" });
+  const row = page.getByRole("row").filter({ hasText: "<b>left.fits" });
+  await row.getByText("Delete…").click();
+  await row.getByRole("button", { name: "Delete" }).click();
+  await row.waitFor({ state: "detached" });
+  assert.equal((await fetch(begun.headers.get("Location"), { headers })).status, 404);
+});

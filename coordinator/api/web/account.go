@@ -26,6 +26,7 @@ type accountPage struct {
 	Name, FullName, Email, Roles, Groups string
 
 	Jobs, Space         usedLimit
+	Uploads             *uploadSection
 	Largest, Expiring   []storedJob
 	ConfirmURL, KeepURL string
 
@@ -92,6 +93,9 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credential
 		ConfirmURL: page.Path(c, "jobs", "confirm"), KeepURL: page.Path(c, "account", "keep"),
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,
 		Providers: h.providerTable(c, u.User),
+	}
+	if content.Uploads, err = h.uploadSection(c); err != nil {
+		return err
 	}
 	if err := h.addTokens(c, content); err != nil {
 		return err

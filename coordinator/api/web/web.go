@@ -33,6 +33,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
+	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 )
@@ -45,6 +46,7 @@ type Config struct {
 	Accounts    *accounts.Service
 	Credentials *credentials.Service
 	Jobs        *jobs.Service
+	Uploads     *resumable.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler
@@ -91,6 +93,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/live", h.getCodesLive)
 	r.Get("/account", h.getAccount)
 	r.Post("/account/keep", h.postKeep)
+	r.Post("/account/uploads", h.postDeleteUpload)
 	r.Post("/account/tokens", h.postToken)
 	r.Post("/account/revoke", h.postRevoke)
 	r.Post("/account/credentials", h.postCredential)
