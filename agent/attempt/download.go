@@ -80,6 +80,9 @@ func (a *Attempt) downloadURL(
 		return got, preparationFailure(err)
 	case errors.Is(err, staging.ErrCredential):
 		return got, credentialFailure(in, err.Error())
+	case errors.Is(err, staging.ErrNoLogin) && address != in.URL:
+		return got, failf(definition.ClassUser, "input %s: %v; one credential needs two prefixes: for this file, and for "+
+			"the DataLink answer %s that names it", in.Name, err, prov.PublicURL(in.URL))
 	case err != nil:
 		return got, failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
 	}

@@ -15,8 +15,12 @@ import (
 	"consort/shared/siteapi"
 )
 
-// ErrCredential means that a download with a credential was refused. Its user must act. What has arrived is kept.
-var ErrCredential = errors.New("the login has failed")
+var (
+	// ErrCredential means that a download with a credential was refused. Its user must act. What has arrived is kept.
+	ErrCredential = errors.New("the login has failed")
+	// ErrNoLogin comes with ErrNoFile if a download without a credential was refused.
+	ErrNoLogin = errors.New("if it needs a login, store one with consort credential add, or upload the file")
+)
 
 // cacheKey returns the key of what the cache knows about a URL. Downloads with credentials have other keys for each
 // owner, so that nobody gets them by naming the same URL.

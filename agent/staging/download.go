@@ -180,8 +180,7 @@ func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	case code != http.StatusOK && isConditional:
 		return errOtherVersion // a plain request shows whether the condition or the file is the cause
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		return fmt.Errorf("%w: the server answers %d %s; if it needs a login, store one with consort credential add, "+
-			"or upload the file", ErrNoFile, code, http.StatusText(code))
+		return fmt.Errorf("%w: the server answers %d %s; %w", ErrNoFile, code, http.StatusText(code), ErrNoLogin)
 	case code != http.StatusOK:
 		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:

@@ -169,6 +169,9 @@ func TestDataBehindLogin(t *testing.T) {
 		wantContent(run("probe", "input", address), want)
 	}
 	wantHeld(run("probe", "input", a.url+"/token/echo"), "/echo/…")
+	if doc := u.wait(run("probe", "input", a.url+"/public/links"), uws.Error); !strings.Contains(doc.Error.Message, "two") {
+		t.Errorf("public links to a closed file: got %q, want the advice to add a prefix", doc.Error.Message)
+	}
 
 	// A refused cookie and a token that has ended hold their jobs, until the user renews them.
 	a.token.Store(secondToken)

@@ -158,6 +158,13 @@ func (h *Handlers) changeCredential(
 	var saved *userapi.SavedCredential
 	switch action {
 	case "add":
+		// The form hides the fields of other kinds, but still sends them.
+		if f.Kind != siteapi.CredentialS3 {
+			f.Endpoint, f.Region, secret.SessionToken = "", "", ""
+		}
+		if f.Kind == siteapi.CredentialToken || f.Kind == siteapi.CredentialCookie {
+			secret.User = ""
+		}
 		saved, err = h.Credentials.Save(ctx, p, name, userapi.SaveCredential{
 			Kind: f.Kind, Prefixes: prefixLines(f.Prefixes), Sites: f.Chosen, Endpoint: f.Endpoint, Region: f.Region,
 			CredentialSecret: secret,
