@@ -29,11 +29,11 @@ func (a *Attempt) credentialOf(ctx context.Context, in *input) (*siteapi.Credent
 	return c, nil
 }
 
-// credentialFailure returns the Failure of an input whose server has not accepted the credential.
+// credentialFailure returns the Failure of an input whose server has not accepted the credential. The advice is first,
+// because the end of a long message is cut.
 func credentialFailure(in *input, problem string) error {
-	return failf(definition.ClassCredential, "input %s: %s. The credential %s may have expired, or lack the right to "+
-		"this file; give it a new secret on your account page or with: consort credential renew %[3]s",
-		in.Name, problem, in.Credential)
+	return failf(definition.ClassCredential, "the credential %s may have expired, or lack a right. Renew it on your "+
+		"account page, or with consort credential renew %[1]s. Input %s: %s", in.Credential, in.Name, problem)
 }
 
 // minSecretPart is the length from which a part of a secret cannot be in a message by chance.

@@ -216,8 +216,6 @@ var failureAdvice = map[definition.Class]string{
 	definition.ClassPreempted:     "The batch system gave the node to another job. Run it again.",
 	definition.ClassLost:          "The site was out of contact for too long. Run it again, perhaps at another site.",
 	definition.ClassQuota:         "A limit was reached. Ask for less, or ask the operator for more.",
-	definition.ClassCredential: "When you renew the credential on your account page, the job is queued again. " +
-		"If the file is public, you can also remove the credential and run the job again.",
 }
 
 // advice explains how the code ended and what to do.
