@@ -34,7 +34,7 @@ func (s *Service) checkSchema(
 		case f.Folder != nil && !declared.Multiplicity.Many():
 			add(&problems, "is a folder, and must be a file of YAML or JSON")
 			continue
-		case f.Folder != nil || f.Sha256 == "":
+		case f.Folder != nil || f.Sha256 == "" || f.Stayed:
 			add(&doubts, "is not checked against its schema: only single files on this server are")
 			continue
 		case isUpload && uploadsByHash && !s.ownsInput(p, f):

@@ -2,6 +2,7 @@ package attemptstest
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"testing/synctest"
@@ -14,11 +15,13 @@ import (
 
 func withStayingCode(c *coordinator.Config) {
 	c.Definitions = append(c.Definitions, definitions.Folder{Name: "stays", FS: fstest.MapFS{
+		"keeper/number.json": {Data: []byte(`{"type": "number"}`)},
 		"keeper/definition.toml": {Data: []byte(`format = 2
 name = "keeper"
 version = "1.0"
 title = "Keeper"
-input = [{ name = "data", file = "data", multiplicity = "0..1" }]
+files = ["number.json"]
+input = [{ name = "data", file = "data", multiplicity = "0..1", edit = true, schema = "number.json" }]
 run.command = ["true"]
 output = [{ name = "answer", main = true, file = "answer.txt", stay = true }]
 `)}}})
@@ -50,6 +53,9 @@ func TestHashOfResultThatStaysGivesNoAccess(t *testing.T) {
 		for _, path := range []string{job + "/results/answer", job + "/results/answer/answer.txt", user + "/parameters/data",
 			"/jobs/" + coordtest.JobID(job) + "/results.zip", "/api/v1/jobs/" + coordtest.JobID(job) + "/results/answer"} {
 			w.WantWords(w.Want(http.StatusServiceUnavailable, w.Get(path)).Text(), "on its way")
+		}
+		if form := w.Want(http.StatusOK, w.Get("/codes/keeper?like="+coordtest.JobID(user))).Text(); strings.Contains(form, "unpublished") {
+			t.Error("the form shows the file")
 		}
 		content := w.TakeLeaseOf(user).Path() + "/content/" + private.SHA256()
 		w.Want(http.StatusConflict, w.GetAs(w.Site.Token(), content))

@@ -235,7 +235,7 @@ func fileLabel(name string, size int64) string {
 // earlierFile is a file that the earlier job had as an input.
 type earlierFile struct {
 	input, reference, label string
-	stored                  jobs.Upload // empty for a folder
+	stored                  jobs.Upload // empty for a folder, and for a result that has stayed at a site
 }
 
 // earlierFiles returns the files of the earlier job. Those from a URL are fetched again, so the form shows the URL.
@@ -250,7 +250,7 @@ func (f *codeForm) earlierFiles() []earlierFile {
 			continue // the user may not read the job that made it
 		}
 		file := earlierFile{input: in.Name, reference: references[i], label: fileLabel(in.FileName, in.Size)}
-		if in.Folder == nil {
+		if in.Folder == nil && !in.Stayed {
 			file.stored = jobs.Upload{FileName: in.FileName, Content: content.File{SHA256: in.Sha256, Size: in.Size}}
 		}
 		if in.Source == command.Input_URL {
