@@ -40,7 +40,8 @@ func TestCutUpload(t *testing.T) {
 		size = 5 << 30
 	}
 	s := newStandalone(t, "", "")
-	s.stop(t)
+	s.agent.kill() // it may be too new to handle Ctrl-C
+	s.coordinator.stop()
 	if err := os.Mkdir(filepath.Join(s.definitions, "hash"), 0o700); err != nil {
 		t.Fatal(err)
 	}

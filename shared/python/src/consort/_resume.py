@@ -44,9 +44,8 @@ class _Sender:
     ) -> None:
         self._connection, self._name, self._content, self._advance = connection, name, content, advance
         self._key = content.fingerprint(name)
-        self._metadata = ",".join(
-            f"{key} {base64.b64encode(value.encode()).decode()}" for key, value in [("filename", name), ("filetype", kind)]
-        )
+        metadata = {"filename": name, "filetype": kind}
+        self._metadata = ",".join(f"{key} {base64.b64encode(text.encode()).decode()}" for key, text in metadata.items())
         self._id = ""
         self._upload: Json = {}  # empty: its offset must be read
         self._digest, self._hashed = hashlib.sha256(), 0
