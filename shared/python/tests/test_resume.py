@@ -34,7 +34,7 @@ def test_another_client_continues(proxy, cube, monkeypatch):
 
     proxy.change = lambda answer: None
     check_answer(consort.connect(proxy.url)["probe"](input=cube), cube)
-    assert offsets(proxy) == [0, 1 << 20]
+    assert offsets(proxy) == [0, 1 << 20, 2 << 20]
 
 
 def test_begins_again_if_the_node_stays_away(proxy, cube, monkeypatch):

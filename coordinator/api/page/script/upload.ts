@@ -97,7 +97,7 @@ export function remindOfUpload(form: HTMLFormElement): void {
     notice.className = "notice unfinished";
     notice.setAttribute("role", "status");
     notice.textContent = `The upload of ${name} was interrupted. Choose the same file and run the code to continue it.`;
-    form.prepend(notice);
+    form.append(notice); // where the progress was, because a reload keeps the position of the page
   } catch {
     // The browser forbids storage.
   }
