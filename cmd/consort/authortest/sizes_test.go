@@ -124,11 +124,11 @@ func TestExpectContinue(t *testing.T) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
-	fmt.Fprintf(conn, "POST /rest/probe HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3000000000\r\n"+
+	fmt.Fprintf(conn, "POST /rest/probe HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000000000\r\n"+
 		"Content-Type: multipart/form-data; boundary=b\r\n\r\n"+
 		"--b\r\nContent-Disposition: form-data; name=input; filename=f\r\n\r\n%s", make([]byte, 32<<10))
 	if answer, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || answer.StatusCode != 413 {
-		t.Errorf("the start of a file of 3 GB: %v, %v; want status 413", answer, err)
+		t.Errorf("the start of a file of 2 TB: %v, %v; want status 413", answer, err)
 	}
 
 	form := coordtest.Form("/rest/trial", "text", "after the trial")
