@@ -54,7 +54,7 @@ func TestHashOfResultThatStaysGivesNoAccess(t *testing.T) {
 			"/jobs/" + coordtest.JobID(job) + "/results.zip", "/api/v1/jobs/" + coordtest.JobID(job) + "/results/answer"} {
 			w.WantWords(w.Want(http.StatusServiceUnavailable, w.Get(path)).Text(), "on its way")
 		}
-		if form := w.Want(http.StatusOK, w.Get("/codes/keeper?like="+coordtest.JobID(user))).Text(); strings.Contains(form, "unpublished") {
+		if form := w.Want(http.StatusOK, w.Get("/codes/keeper?from="+coordtest.JobID(user))).Text(); strings.Contains(form, "unpublished") {
 			t.Error("the form shows the file")
 		}
 		content := w.TakeLeaseOf(user).Path() + "/content/" + private.SHA256()
