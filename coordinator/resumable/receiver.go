@@ -119,8 +119,8 @@ func (r *receiver) carryOut(ctx context.Context, o order, piece *Piece) (Progres
 	return Progress{Offset: received.Size, Problem: problem}, err
 }
 
-// read returns the upload of an order, and what has arrived. It reads the disk first, because the partial file is
-// removed after the record says that it is finished.
+// read returns the upload of an order, and what has arrived. If the partial file is missing, it reads the record
+// again, because the upload may have just been finished.
 func (r *receiver) read(ctx context.Context, o order) (*state.Upload, content.File, error) {
 	record, err := r.record(ctx, o.ID, o.CreatedUs)
 	if err != nil {

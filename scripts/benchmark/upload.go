@@ -78,7 +78,8 @@ func uploadResumably(ctx context.Context, b *bench, file string) (took time.Dura
 		err = fmt.Errorf("consort upload send: %w: %s", failure, out)
 	}
 	took = time.Since(begin)
-	kib, _ := strconv.ParseInt(strings.TrimSuffix(field(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "VmHWM"), " kB"), 10, 64)
+	peak := field(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "VmHWM")
+	kib, _ := strconv.ParseInt(strings.TrimSuffix(peak, " kB"), 10, 64)
 	return took, kib << 10, errors.Join(err, s.stop())
 }
 

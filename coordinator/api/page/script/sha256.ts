@@ -41,7 +41,8 @@ function addBlocks(state: Int32Array, data: DataView): void {
     let a = state[0]!, b = state[1]!, c = state[2]!, d = state[3]!;
     let e = state[4]!, f = state[5]!, g = state[6]!, h = state[7]!;
     for (let i = 0; i < 64; i++) {
-      const first = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + (g ^ (e & (f ^ g))) + constants[i]! + w[i]!) | 0;
+      const choice = g ^ (e & (f ^ g));
+      const first = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + constants[i]! + w[i]!) | 0;
       const second = (rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + ((a & b) | (c & (a | b)));
       h = g;
       g = f;
