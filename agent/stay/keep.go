@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,6 +84,8 @@ func (s *Store) reserve(ref siteapi.StayRef, files []File, room Room) error {
 		r.bytes += f.Size
 	}
 
+	s.noticeDeleted()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, others := room.Bytes, 0
@@ -98,6 +102,30 @@ func (s *Store) reserve(ref siteapi.StayRef, files []File, room Room) error {
 	}
 	s.results[ref] = r
 	return nil
+}
+
+// noticeDeleted finds the results whose folders somebody else has deleted. They are damaged, and take no room.
+func (s *Store) noticeDeleted() {
+	s.mu.Lock()
+	deleted := maps.Clone(s.results) // before the folder is read, so that a newer result is not among them
+	s.mu.Unlock()
+	folders, err := os.ReadDir(filepath.Join(s.work, folderName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return // they continue to count
+	}
+	for _, f := range folders {
+		if ref, ok := parseName(f.Name()); ok {
+			delete(deleted, ref)
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ref, old := range deleted {
+		if s.results[ref] == old && !old.storing && old.bytes > 0 {
+			s.setLocked(ref, &result{record: old.record, damaged: true})
+		}
+	}
 }
 
 // keepFile puts a file into a folder of the work folder, under its SHA-256. It is copied if it cannot be linked.

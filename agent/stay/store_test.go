@@ -79,6 +79,21 @@ func TestRoomIsShared(t *testing.T) {
 	}
 }
 
+func TestDeletedFolderTakesNoRoom(t *testing.T) {
+	work := t.TempDir()
+	s, files, room := mustOpen(t, work), []File{output(t, work, "a", "123456")}, Room{10, 60}
+	_, err := s.Keep(t.Context(), refOf("first"), files, room)
+	if err := errors.Join(err, os.RemoveAll(s.folderOf(refOf("first")))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Keep(t.Context(), refOf("second"), files, room); err != nil {
+		t.Errorf("after the first result was deleted by hand: %v", err)
+	}
+	if _, err := s.Keep(t.Context(), refOf("third"), files, room); err == nil {
+		t.Error("the second result takes no room")
+	}
+}
+
 func TestFailedKeepLeavesNothing(t *testing.T) {
 	work := t.TempDir()
 	s, grown, link := mustOpen(t, work), output(t, work, "grown", "123"), output(t, work, "link", "")
