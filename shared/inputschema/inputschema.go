@@ -21,6 +21,7 @@ const (
 	MaxSize = 1 << 20
 
 	maxValues = 200_000   // of a file, with each use of an alias
+	maxText   = 8 << 20   // bytes of its keys and values, likewise
 	maxSteps  = 1_000_000 // comparisons of a value with a part of the schema; alternatives can multiply them
 	maxDepth  = 100
 )

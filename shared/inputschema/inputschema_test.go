@@ -155,3 +155,13 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+func TestAliasesOfLongTextsAreLimited(t *testing.T) {
+	long := strings.Repeat("a", 100_000)
+	for _, value := range []string{long, "{? " + long + " : 1}"} {
+		_, mistake := read([]byte("s: &s "+value+"\nl: ["+strings.Repeat("*s,", 100)+"]"), false, false)
+		if mistake == nil || !strings.Contains(mistake.Why, "8 MiB of text") {
+			t.Errorf("%.10s: got %v, want the limit of text", value, mistake)
+		}
+	}
+}

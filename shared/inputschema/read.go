@@ -146,13 +146,17 @@ func nodeOf(token json.Token) *yaml.Node {
 // converter turns nodes into values, and stops at the first mistake.
 type converter struct {
 	oldBooleans, hasOldBooleans bool
-	values                      int
+	values, bytes               int
 	mistake                     *Mistake
 }
 
 func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
 	if c.values++; c.mistake == nil && (c.values > maxValues || depth > maxDepth) {
 		why := fmt.Sprintf("the file has more than %d values, or more than %d levels", maxValues, maxDepth)
+		c.mistake = &Mistake{Line: at.line, Why: why}
+	}
+	if c.bytes += len(n.Value); c.mistake == nil && c.bytes > maxText {
+		why := "with each use of an alias, the file has more than " + config.Size(maxText).String() + " of text"
 		c.mistake = &Mistake{Line: at.line, Why: why}
 	}
 	if c.mistake != nil {
@@ -181,6 +185,7 @@ func (c *converter) object(n *yaml.Node, at *place, depth int) map[string]any {
 	at.children = map[string]*place{}
 	for i := 0; i+1 < len(n.Content) && c.mistake == nil; i += 2 {
 		key, value := n.Content[i], n.Content[i+1]
+		c.bytes += len(key.Value)
 		switch first := at.children[key.Value]; {
 		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
 			merged = append(merged, value.Content...)
