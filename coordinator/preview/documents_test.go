@@ -177,6 +177,11 @@ func notebookWith(markdown string) File {
 	return fileOf("a.ipynb", "", `{"nbformat": 4, "cells": [{"cell_type": "markdown", "source": `+string(source)+`}]}`)
 }
 
+func TestTableThatWouldGrowStaysText(t *testing.T) {
+	source := strings.Repeat("|a", 100) + "\n" + strings.Repeat("|-", 100) + "\n" + strings.Repeat("a\n", 100)
+	checkHas(t, "short rows", documentOf(t, notebookWith(source)), source)
+}
+
 func TestFormulas(t *testing.T) {
 	for source, want := range map[string]string{
 		`$a_i^2 < \frac12$`: "<msubsup><mi>a</mi><mi>i</mi><mn>2</mn></msubsup><mo stretchy=\"false\">&lt;</mo>" +

@@ -13,6 +13,7 @@ import (
 	"github.com/yuin/goldmark/extension"
 	markdownhtml "github.com/yuin/goldmark/renderer/html"
 
+	"consort/shared/markdown"
 	"consort/shared/notebook"
 	"consort/shared/terminal"
 )
@@ -178,17 +179,22 @@ func (w *notebookWriter) writeMarkdown(source string, attachments map[string]not
 		return
 	}
 	formulas := map[string]string{}
-	source = codeOrFormula.ReplaceAllStringFunc(source, func(found string) string {
+	marked := []byte(codeOrFormula.ReplaceAllStringFunc(source, func(found string) string {
 		if found[0] == '`' || found == `\$` {
 			return found
 		}
 		key := fmt.Sprintf("\uE000%d\uE001", len(formulas))
 		formulas[key], _ = formulaHTML(found)
 		return key
-	})
+	}))
+	document := markdown.Parse(cellMarkdown, marked)
+	if document == nil {
+		w.writePlain("", source)
+		return
+	}
 
 	var converted strings.Builder
-	_ = cellMarkdown.Convert([]byte(source), &converted) // writing to memory cannot fail
+	_ = cellMarkdown.Renderer().Render(&converted, marked, document) // writing to memory cannot fail
 	size := w.Len()
 	w.WriteString(placeholder.ReplaceAllStringFunc(converted.String(), func(found string) string {
 		name, isAttachment := strings.CutPrefix(strings.Trim(found, `"`), "attachment:")

@@ -41,7 +41,10 @@ func HTML(description string) string {
 		return html.EscapeString(description)
 	}
 	source := []byte(description)
-	document := converter.Parser().Parse(text.NewReader(source))
+	document := Parse(converter, source)
+	if document == nil {
+		return html.EscapeString(description)
+	}
 	adapt(document, source)
 
 	var out strings.Builder
@@ -50,6 +53,48 @@ func HTML(description string) string {
 		return strings.TrimSuffix(strings.TrimPrefix(out.String(), "<p>"), "</p>\n")
 	}
 	return strings.ReplaceAll(out.String(), "<pre>", `<pre tabindex="0">`)
+}
+
+// Parse returns the tree of a text, or nil if the tree or its HTML would be far larger than the text.
+func Parse(dialect goldmark.Markdown, source []byte) ast.Node {
+	if tableCells(string(source)) > 2*len(source) {
+		return nil
+	}
+	document := dialect.Parser().Parse(text.NewReader(source))
+	if linkBytes(document) > len(source)+maxRepeated {
+		return nil
+	}
+	return document
+}
+
+// maxRepeated is how many bytes links can repeat of the addresses and titles that they refer to.
+const maxRepeated = 64 << 10
+
+// tableCells returns at least the number of cells in the rows of all tables. The library fills up short rows.
+func tableCells(source string) (cells int) {
+	columns := 0
+	for line := range strings.Lines(source) {
+		if strings.Trim(line, " \t\r\n") == "" {
+			columns = 0
+		} else if strings.Trim(line, "|-:> \t\r\n\v\f") == "" {
+			columns = max(columns, strings.Count(line, "|")+1)
+		}
+		cells += columns
+	}
+	return cells
+}
+
+func linkBytes(node ast.Node) (size int) {
+	switch n := node.(type) {
+	case *ast.Link:
+		size = len(n.Destination) + len(n.Title)
+	case *ast.Image:
+		size = len(n.Destination) + len(n.Title)
+	}
+	for child := node.FirstChild(); child != nil; child = child.NextSibling() {
+		size += linkBytes(child)
+	}
+	return size
 }
 
 var webAddress = regexp.MustCompile(`(?i)^(https?://|ftp://|mailto:)`)

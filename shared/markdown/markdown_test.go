@@ -33,3 +33,18 @@ func TestPlain(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestTextThatWouldGrowStaysText(t *testing.T) {
+	head := strings.Repeat("|a", 100) + "\n" + strings.Repeat("|-", 100) + "\n"
+	for name, text := range map[string]string{
+		"short rows":    head + strings.Repeat("a\n", 100),
+		"repeated link": "[a]: https://a.example/" + strings.Repeat("b", 1000) + "\n\n" + strings.Repeat("[a] ", 100),
+	} {
+		if got := HTML(text); got != text {
+			t.Errorf("%s: got %d bytes, want the text of %d", name, len(got), len(text))
+		}
+	}
+	if got := HTML(head + strings.Repeat(strings.Repeat("|a", 100)+"\n", 100)); !strings.HasPrefix(got, "<table>") {
+		t.Errorf("full rows: got %.50q, want a table", got)
+	}
+}
