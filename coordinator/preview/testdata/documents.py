@@ -21,14 +21,18 @@ random = np.random.default_rng(1)
 wave = 6400 + 0.1 * np.arange(3000)
 flux = 1 + 4 * np.exp(-((wave - 6563) ** 2) / 8) + random.normal(0, 0.05, wave.size)
 flux[500:600] = np.nan
-header = fits.Header({"CTYPE1": "AWAV", "CUNIT1": "Angstrom", "CRVAL1": 6400.0, "CRPIX1": 1, "CDELT1": 0.1, "BUNIT": "Jy"})
+header = fits.Header(
+    {"CTYPE1": "AWAV", "CUNIT1": "Angstrom", "CRVAL1": 6400.0, "CRPIX1": 1, "CDELT1": 0.1, "BUNIT": "Jy"}
+)
 fits.writeto("spectrum.fits", flux.astype("float32"), header)
 fits.writeto("packed.fits", (100 * np.nan_to_num(flux)).astype("int16"), header)
 subprocess.run(["fpack", "-D", "-Y", "packed.fits"], check=True)
 Table({"WAVE": [wave], "FLUX": [flux]}, units={"WAVE": "Angstrom"}).write("arrays.fits")
 np.savetxt("spectrum.dat", np.transpose([wave, flux]), header="wavelength flux")
 energy = np.geomspace(0.3, 40, 9)
-points = Table({"e_ref": energy, "dnde": 3e-11 * energy**-2.5, "dnde_err": 6e-12 * energy**-2.3}, units={"e_ref": "TeV"})
+points = Table(
+    {"e_ref": energy, "dnde": 3e-11 * energy**-2.5, "dnde_err": 6e-12 * energy**-2.3}, units={"e_ref": "TeV"}
+)
 points["name"], points["n"], points["ok"] = [f"é {i:03}" for i in range(9)], np.arange(9), energy > 1
 points.write("points.ecsv")
 points["e_ref", "dnde"].write("points.vot", format="votable")
@@ -59,7 +63,8 @@ fits.writeto("report/field.fits", image)
 with open("report/style.css", "w") as file:
     file.write("h1 { color: rgb(0, 128, 0) }")
 with open("report/index.html", "w") as file:
-    file.write('<!doctype html><link rel="stylesheet" href="style.css"><h1>Nights</h1><img src="night%200.png" alt="0">')
+    file.write('<!doctype html><link rel="stylesheet" href="style.css">')
+    file.write('<h1>Nights</h1><img src="night%200.png" alt="0">')
 
 notebook = new_notebook(cells=[
     new_markdown_cell("# A fit\n\nThe **flux** is $F_\\nu = 3 \\times 10^{-12}\\,\\mathrm{Jy}$, or\n\n"
