@@ -176,8 +176,11 @@ func (f *formula) command(name string) string {
 		return `<mrow style="font-weight:bold">` + f.argument() + "</mrow>"
 	case `\text`, `\textrm`, `\mbox`:
 		return f.text()
-	case `\left`, `\right`:
-		return strings.NewReplacer(` stretchy="false"`, "", ">.<", "><").Replace(f.atom())
+	case `\left`:
+		stretched := strings.NewReplacer(` stretchy="false"`, "", ">.<", "><")
+		markup := stretched.Replace(f.atom())
+		markup += f.row(`\right`)
+		return element("mrow", markup+stretched.Replace(f.atom()))
 	case `\rm`:
 		f.isUpright = true
 		return "<mrow></mrow>"

@@ -48,7 +48,7 @@ func readAssignments(source string) (all []assignment) {
 			if a.comment == "" {
 				a.comment = strings.TrimSpace(above)
 			}
-			if len(all) > 0 && all[len(all)-1].line == start { // after a semicolon
+			if len(all) > 0 && all[len(all)-1].line == start { // after a semicolon, blanks do not indent
 				code = strings.TrimSpace(code)
 			}
 			if m := assignsName.FindStringSubmatch(code); m != nil {
