@@ -65,7 +65,7 @@ func (s *Service) ownsInput(p auth.Principal, f *command.Input) (owns bool) {
 	return err == nil && owns && s.cfg.Guard.Codes(p) == nil
 }
 
-// checkedFiles has the mistakes of the files that were checked last, because all rows of a sweep can have the same file.
+// checkedFiles has the mistakes of the files that were checked last, because the rows of a sweep share files.
 type checkedFiles struct {
 	mu       sync.Mutex
 	mistakes map[checkedFile][]inputschema.Mistake

@@ -133,11 +133,14 @@ type embedder struct {
 }
 
 func (e *embedder) copy(source string) error {
-	tokens, inScript := html.NewTokenizer(strings.NewReader(source)), false
-	for e.ctx.Err() == nil && e.out.Len() <= maxDocumentOut {
+	counter := &partCounter{Reader: strings.NewReader(source)}
+	tokens, inScript := html.NewTokenizer(counter), false
+	for ; e.ctx.Err() == nil && e.out.Len() <= maxDocumentOut; counter.parts = 0 {
 		switch kind := tokens.Next(); {
-		case kind == html.ErrorToken: // the end
+		case kind == html.ErrorToken && tokens.Err() == io.EOF:
 			return nil
+		case kind == html.ErrorToken:
+			return tokens.Err()
 		case kind == html.StartTagToken || kind == html.SelfClosingTagToken:
 			tag := readTag(tokens, kind)
 			if inScript = tag.Data == "script"; tag.Data == "noscript" {
@@ -151,6 +154,26 @@ func (e *embedder) copy(source string) error {
 		}
 	}
 	return errDocumentSize
+}
+
+// partCounter ends a token that could have a million attributes, because the tokenizer keeps them all in memory.
+type partCounter struct {
+	io.Reader
+	parts int
+}
+
+// Read implements io.Reader.
+func (c *partCounter) Read(p []byte) (int, error) {
+	if c.parts > 1<<20 {
+		return 0, errDocumentSize
+	}
+	n, err := c.Reader.Read(p[:min(len(p), pageSize)])
+	for _, b := range p[:n] {
+		if b <= ' ' || b == '"' || b == '\'' || b == '/' {
+			c.parts++
+		}
+	}
+	return n, err
 }
 
 // maxAttributes limits the attributes of a tag, which need far more memory than their text.

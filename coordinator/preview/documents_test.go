@@ -165,6 +165,7 @@ func TestLimitsOfDocuments(t *testing.T) {
 		"The document is too large":      large,
 		"too large to show here":         fileOf("a.html.gz", "", compress(t, strings.Repeat("a", 2*maxDocument))),
 		"is too large to show":           fileOf("a.ipynb", "", attached),
+		"document is too large":          fileOf("a.html", "", "<p "+strings.Repeat("a ", 2<<20)+">"),
 		"has too many parts":             fileOf("a.ipynb", "", `{"cells": [`+strings.Repeat("{},", 300_000)),
 		"This is not a Jupyter notebook": fileOf("a.ipynb", "", `{"cells": [`),
 	} {

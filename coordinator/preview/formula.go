@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// Jupyter draws formulas with a script. This file writes the most usual LaTeX as MathML, which browsers draw themselves.
+// Jupyter draws formulas with a script. This file writes usual LaTeX as MathML, which browsers draw themselves.
 // A formula with anything else is shown as its source, so that no part of it is lost.
 
 const maxFormula = 2000 // bytes

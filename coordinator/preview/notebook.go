@@ -24,9 +24,8 @@ var notebookStyle string
 var notebookStart = `<!doctype html><html lang="en"><meta name="viewport" content="width=device-width">` +
 	"<title>Notebook</title><style>" + notebookStyle + "</style>"
 
-// maxFormatted is the size in bytes of the largest cell that gets formats and colours. Markdown can need time by the
-// square of its size.
-const maxFormatted = 32 << 10
+// maxColoured is the size in bytes of the largest cell of code that gets colours.
+const maxColoured = 32 << 10
 
 // cellMarkdown keeps HTML, as Jupyter does. The frame makes that safe.
 var cellMarkdown = goldmark.New(
@@ -98,7 +97,7 @@ var (
 
 func (w *notebookWriter) writeCode(source string) {
 	end := 0
-	if w.isPython && len(source) <= maxFormatted {
+	if w.isPython && len(source) <= maxColoured {
 		for _, found := range pythonToken.FindAllStringSubmatchIndex(source, -1) {
 			class := 0
 			for found[2+2*class] < 0 {
@@ -174,7 +173,7 @@ func pictureURL(forms notebook.Forms) string {
 var placeholder = regexp.MustCompile(`\x{E000}\d+\x{E001}|"attachment:[^"]*"`)
 
 func (w *notebookWriter) writeMarkdown(source string, attachments map[string]notebook.Forms) {
-	if len(source) > maxFormatted {
+	if markdown.IsCostly(source) {
 		w.writePlain("", source)
 		return
 	}

@@ -121,7 +121,8 @@ func (p *plot) drawAxes() {
 	fmt.Fprintf(p, `<rect x="%s" y="%v" width="%v%%" height="%v" fill="none" stroke="#858d9b"/>`,
 		start, plotTop, plotWidth, plotHeight)
 	fmt.Fprintf(p, `<text x="%s" y="18">%s</text>`, start, html.EscapeString(cleanLine(p.yTitle)))
-	fmt.Fprintf(p, `<text x="%s" y="%v" text-anchor="end">%s</text>`, end, bottom+37, html.EscapeString(cleanLine(p.xTitle)))
+	fmt.Fprintf(p, `<text x="%s" y="%v" text-anchor="end">%s</text>`,
+		end, bottom+37, html.EscapeString(cleanLine(p.xTitle)))
 }
 
 // drawLine joins the lowest and the highest point of each column, so that no narrow line of the spectrum is lost. It

@@ -9,7 +9,8 @@ import (
 	"consort/shared/usertext"
 )
 
-// This file has the keys of inputs that drive a code: "example", "edit" and "schema". Package inputschema reads schemas.
+// This file has the keys of inputs that drive a code: "example", "edit" and "schema".
+// Package inputschema reads schemas.
 
 // MaxEdited is the size in bytes of the largest file that a form shows in a text box.
 const MaxEdited = 128 << 10

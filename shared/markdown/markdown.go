@@ -32,12 +32,23 @@ func without(parsers []util.PrioritizedValue, unwanted any) []util.PrioritizedVa
 	return slices.DeleteFunc(parsers, func(p util.PrioritizedValue) bool { return p.Value == unwanted })
 }
 
-// tooNested finds many marks of quotes and lists at the start of a line. The library needs time by their square.
+// tooNested finds many marks of quotes and lists at the start of a line.
 var tooNested = regexp.MustCompile(`(?m)^(?:[ \t]*(?:>|[-+*][ \t]|\d+[.)][ \t])){20}`)
+
+// IsCostly reports whether converting a text can need time or memory by the square of its size: deep nesting, a table
+// whose short rows are filled up, or many uses of one long link. Show such a text as it is.
+func IsCostly(text string) bool {
+	columns := 0
+	for line := range strings.Lines(text) {
+		columns = max(columns, strings.Count(line, "|"))
+	}
+	return len(text) > 64<<10 || tooNested.MatchString(text) || columns*strings.Count(text, "\n") > 50_000 ||
+		strings.Contains(text, "]:") && strings.Count(text, "[")*len(text) > 8<<20
+}
 
 // HTML returns a description as HTML that is safe in a page. A single paragraph has no element around it.
 func HTML(description string) string {
-	if tooNested.MatchString(description) {
+	if IsCostly(description) {
 		return html.EscapeString(description)
 	}
 	source := []byte(description)

@@ -27,6 +27,17 @@ func TestHTML(t *testing.T) {
 	}
 }
 
+func TestCostlyTextStaysSmall(t *testing.T) {
+	for name, text := range map[string]string{
+		"table": strings.Repeat("a|", 1000) + "\n" + strings.Repeat("-|", 1000) + strings.Repeat("\na", 1000),
+		"links": strings.Repeat("[a] ", 2000) + "\n\n[a]: https://a.example/" + strings.Repeat("b", 10_000),
+	} {
+		if got := len(HTML(text)); got > 2*len(text) {
+			t.Errorf("%s: %d bytes became %d", name, len(text), got)
+		}
+	}
+}
+
 func TestPlain(t *testing.T) {
 	const want = `Fits <z> with Gammapy: a "b"`
 	if got := Plain("# Fit\nFits <z> with [Gammapy](https://gammapy.org):\n\n- *a*\n- \"b\""); got != want {

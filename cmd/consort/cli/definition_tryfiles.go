@@ -35,7 +35,8 @@ func addExamples(job *agent.TryJob) error {
 		given = append(given, f.Input)
 	}
 	for _, in := range d.Inputs {
-		if in.Example != "" && !slices.ContainsFunc(given, func(name string) bool { return strings.EqualFold(name, in.Name) }) {
+		isInput := func(name string) bool { return strings.EqualFold(name, in.Name) }
+		if in.Example != "" && !slices.ContainsFunc(given, isInput) {
 			job.Files = append(job.Files, ownFile(job.Bundle, in.Name, in.Example))
 		}
 	}
