@@ -2,7 +2,11 @@ package starter
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -10,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/shared/definition"
+	"consort/shared/testenv"
 )
 
 func convert(source string, tags ...string) (*Converted, error) {
@@ -87,4 +92,32 @@ func FuzzFromNotebook(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestSecretReachesTheNotebookAndNotItsResult(t *testing.T) {
+	testenv.Slow(t)
+	const python = "/usr/bin/python3"
+	if exec.Command(python, "-c", "import nbclient, ipykernel").Run() != nil {
+		testenv.Skip(t, "needs python3-nbclient and python3-ipykernel")
+	}
+	script, err := filepath.Abs("run_notebook.py")
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"params": "{}", "inputs": "{}", "secrets": `{"token": "opensesame"}`,
+		"n.ipynb": `{"nbformat": 4, "nbformat_minor": 4, "metadata": {}, "cells": [
+{"cell_type": "code", "metadata": {}, "outputs": [], "execution_count": null, "source": "# Parameters\ntoken = ''"},
+{"cell_type": "code", "metadata": {}, "outputs": [], "execution_count": null, "source": "print('length', len(token))"}]}`,
+	} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	cmd := exec.CommandContext(t.Context(), python, script, "n.ipynb")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "HOME="+dir, "CONSORT_PARAMS=params", "CONSORT_INPUTS=inputs", "CONSORT_SECRETS=secrets")
+	if out, runErr := cmd.CombinedOutput(); errors.Join(err, runErr) != nil {
+		t.Fatalf("%v\n%s", errors.Join(err, runErr), out)
+	}
+	result, _ := os.ReadFile(filepath.Join(dir, "executed.ipynb"))
+	if text := string(result); !strings.Contains(text, "length 10") || strings.Contains(text, "opensesame") {
+		t.Errorf("want the length of the secret, and not its value, in:\n%s", text)
+	}
 }

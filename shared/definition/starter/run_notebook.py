@@ -40,6 +40,9 @@ def main(path: str, *rules: str) -> None:
             values[name] = [float(x) for x in value] if isinstance(value, list) else float(value)
     variables = dict(rule.split("=") for rule in rules if "=" in rule)
     lines = [f"{variables.get(name, name)} = {value!r}" for name, value in values.items()]
+    if os.path.exists(os.environ.get("CONSORT_SECRETS", "")):  # their values must not be in the executed notebook
+        read = "__import__('json').load(open(__import__('os').environ['CONSORT_SECRETS']))"
+        lines += [f"{variables.get(name, name)} = {read}[{name!r}]" for name in read_json("CONSORT_SECRETS")]
 
     notebook = nbformat.read(path, as_version=4)
     for old in notebook.cells:
