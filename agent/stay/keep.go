@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"consort/agent/jobfile"
@@ -65,6 +66,9 @@ func (s *Store) Keep(ctx context.Context, ref siteapi.StayRef, files []File, roo
 		err = s.writeRecord(ref, &r.record)
 	}
 	if err != nil {
+		if cause, ok := errors.AsType[syscall.Errno](err); ok { // users need not know the site's paths
+			err = cause
+		}
 		return nil, errors.Join(fmt.Errorf("the site cannot keep it: %w", err), s.remove(ref))
 	}
 

@@ -268,6 +268,12 @@ func TestResultsThatStay(t *testing.T) {
 				t.Errorf("%s: %d %s; want 410 and the word lost", path, status, body)
 			}
 		}
+		dir := t.TempDir()
+		_, messages := w.cli(1, "job", "results", "get", job.ID, "-d", dir)
+		if files, _ := os.ReadDir(dir); len(files) != 1 || files[0].Name() != "summary.txt" {
+			t.Errorf("the folder has %v, want the one result that is not lost", files)
+		}
+		w.wantIn(messages, "result cube of job "+job.ID+" is lost")
 		_, refusal := w.tryPost("/rest/analyse", "data", resultOf(job, "cube"))
 		w.wantIn(refusal, "is lost")
 	})
