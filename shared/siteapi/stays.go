@@ -19,7 +19,7 @@ type StayRef struct {
 
 // StayInfo is the state of a result at its site.
 type StayInfo struct {
-	StayRef
+	StayRef `json:"result"`
 	Open    bool `json:"open,omitempty"`    // its attempt is in the journal, so it may not be committed yet
 	Due     bool `json:"due,omitempty"`     // its time is over by the site's clock
 	Damaged bool `json:"damaged,omitempty"` // a file is missing or has changed
@@ -43,6 +43,6 @@ type StaysResponse struct {
 
 // SendStay is a result that the site is to send.
 type SendStay struct {
-	StayRef
-	Upload uint64 `json:"upload"`
+	StayRef `json:"result"`
+	Upload  uint64 `json:"upload"`
 }
