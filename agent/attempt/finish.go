@@ -47,9 +47,8 @@ func (a *Attempt) prepareCommit(ctx context.Context, sent manifest) error {
 	if err != nil {
 		return err
 	}
-	return a.saveFinalMessage(journal.Committing, siteapi.CommitRequest{
-		Parts: sent.parts, Hash: sent.hash, Facts: facts, Fragment: fragment, StaySeconds: a.stayRoom().Seconds,
-	})
+	return a.saveFinalMessage(journal.Committing,
+		siteapi.CommitRequest{Parts: sent.parts, Hash: sent.hash, Facts: facts, Fragment: fragment})
 }
 
 // commit sends the commit, which makes the results visible. After a lost answer the same message is sent again.

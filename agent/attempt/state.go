@@ -10,7 +10,6 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/journal"
-	"consort/agent/stay"
 	"consort/shared/siteapi"
 )
 
@@ -37,7 +36,6 @@ type entryData struct {
 
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
-	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 }
 
 func (a *Attempt) stage() journal.Stage {

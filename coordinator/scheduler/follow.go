@@ -22,7 +22,6 @@ type Changes struct {
 	following bool
 	jobs      map[string]struct{}
 	others    bool // sites, definitions or accounts
-	stays     bool // results that have stayed at their sites
 }
 
 // Add adds events of the state.
@@ -36,7 +35,7 @@ func (c *Changes) Add(events []state.Event) {
 		if e.Kind == state.JobEvent {
 			c.jobs[e.Job] = struct{}{}
 		} else {
-			c.others, c.stays = true, c.stays || e.Kind == state.StayEvent
+			c.others = true
 		}
 	}
 }
@@ -58,12 +57,12 @@ func (c *Changes) addJobs(ids ...string) {
 	}
 }
 
-func (c *Changes) take() (jobs map[string]struct{}, others, stays bool) {
+func (c *Changes) take() (jobs map[string]struct{}, others bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	jobs, others, stays = c.jobs, c.others, c.stays
-	c.jobs, c.others, c.stays = map[string]struct{}{}, false, false
-	return jobs, others, stays
+	jobs, others = c.jobs, c.others
+	c.jobs, c.others = map[string]struct{}{}, false
+	return jobs, others
 }
 
 // load reads all jobs that wait or run, and what the owners have used.
@@ -128,7 +127,6 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, nil // the end of the grant is a change too
 	}
 	now, j := s.cfg.Now(), s.cfg.State.Active(id)
-	delete(s.staying.all, id)
 	if j != nil && j.AttemptOpen {
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)
@@ -144,17 +142,13 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, nil
 	}
 
-	needs, inputs, where, err := needsOf(v, id)
+	needs, inputs, err := needsOf(v, id)
 	if err != nil {
 		s.queue.Remove(id)
 		return false, err
 	}
 	s.checkCode(v, needs.Code())
-	needs = s.queuedNeeds(needs).AddSoftware(s.definitions[needs.Code()])
-	if !s.setHome(j, needs, where) {
-		s.queue.Remove(id)
-		return false, nil
-	}
+	needs.AddSoftware(s.definitions[needs.Code()])
 	s.queue.Put(queue.Job{
 		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
 	})
@@ -194,15 +188,15 @@ func (s *Scheduler) updateRun(v *state.View, j *state.ActiveJob) error {
 // largeInput is the size in bytes from which it matters that a site has an input already.
 const largeInput = 100 << 20
 
-// needsOf returns what a job needs, the SHA-256 of its large inputs, one per line, and where those are that have stayed.
-func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, where state.Whereabouts, err error) {
+// needsOf returns what a job needs, and the SHA-256 of its large inputs, one per line.
+func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, err error) {
 	j, err := v.Job(id)
 	if err != nil {
-		return nil, "", where, err
+		return nil, "", err
 	}
 	spec, err := v.Spec(id)
 	if err != nil {
-		return nil, "", where, err
+		return nil, "", err
 	}
 	var large strings.Builder
 	for _, in := range spec.Inputs {
@@ -210,8 +204,7 @@ func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, where
 			large.WriteString(in.Sha256 + "\n")
 		}
 	}
-	where, err = v.Whereabouts(id, spec.Inputs...)
-	return shape.From(j, spec), large.String(), where, err
+	return shape.From(j, spec), large.String(), nil
 }
 
 // checkCode finds out whether the jobs of a version of a definition can start, and reads the definition. It does
@@ -258,7 +251,6 @@ type siteRules struct {
 
 	downtime    downtime
 	failedTests string // name@version, with spaces between them
-	keyExposed  bool
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -267,7 +259,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 		return siteRules{}, err
 	}
 	accounts := s.cfg.State.Accounts()
-	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion(), keyExposed: site.IsKeyExposed()}
+	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion()}
 	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
 	if month := s.month(); accounts.HasSpentBudget(name, month) {
@@ -285,7 +277,6 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 // applyRules adds rules of the coordinators to a site's own ones.
 func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
 	site.Downtime, site.FailedTests = rules.downtime.at(s.cfg.Now()), strings.Fields(rules.failedTests)
-	site.KeyExposed = rules.keyExposed
 	if rules.closed != "" {
 		closed := *site.Poll
 		closed.Drain, closed.Problem = true, rules.closed

@@ -198,8 +198,7 @@ func (r *Report) addLostKeys(b *definition.Bundle) error {
 		add("parameter "+p.Name, fmt.Sprintf("parameter[%d].", i), "title", "group", "pattern", "max_length", "multiplicity")
 	}
 	for i, in := range d.Inputs {
-		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from",
-			"example", "edit", "schema")
+		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from")
 	}
 	for i, o := range d.Outputs {
 		add("output "+o.Name, fmt.Sprintf("output[%d].", i), "title", "usage", "derived_from", "values", "value")

@@ -66,8 +66,6 @@ type Submission struct {
 
 	// Settings can have every setting. One that is given here replaces its field above.
 	Settings setting.Values
-
-	Transfer UploadOptions // for large files
 }
 
 // Submitted is the response to a Submission.
@@ -83,20 +81,16 @@ type Submitted struct {
 const WarningHeader = "Consort-Warning"
 
 // Submit creates a job. After an Unreachable, or a Problem with status 503, it is safe to call Submit again with the
-// same Key: no second job is created. Large files are sent first, with Client.Upload.
+// same Key: no second job is created.
 func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 	if s.Key == "" {
 		s.Key = ids.NewKey()
 	}
-	err := c.CheckUploads(ctx, &s)
-	if err != nil {
-		return Submitted{}, err
-	}
-	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, s.Transfer); err != nil {
-		return Submitted{}, err
-	}
 	form, err := newForm(&s)
 	if err != nil {
+		return Submitted{}, err
+	}
+	if err := c.CheckUploads(ctx, &s); err != nil {
 		return Submitted{}, err
 	}
 	var submitted Submitted
@@ -233,8 +227,6 @@ func multipartForm(fields []Field, uploads []Upload) (*form, error) {
 		header.Set("Content-Type", "application/octet-stream")
 		if u.IsFolder() {
 			header.Set("Content-Type", filelist.TarType)
-		} else if _, isSent := u.Content.(uploadID); isSent {
-			header.Set("Content-Type", UploadType)
 		}
 		if _, err := w.CreatePart(header); err != nil {
 			return nil, fmt.Errorf("write file %s: %w", u.FileName, err)

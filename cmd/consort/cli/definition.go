@@ -14,7 +14,6 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
-	"consort/shared/inputschema"
 	"consort/shared/userapi"
 )
 
@@ -153,9 +152,6 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 			from[n] = string(s)
 		}
 		types := strings.Join(i.ContentType, ", ")
-		if i.Example != "" {
-			i.Description = strings.TrimSpace(i.Description + " (example: " + i.Example + ")")
-		}
 		inputs = append(inputs, []string{i.Name, howMany(&i), strings.Join(from, ", "), types, i.Description})
 	}
 	for _, o := range content.Outputs {
@@ -357,9 +353,5 @@ func loadDefinition(dir string) (*definition.Bundle, error) {
 	if !info.IsDir() {
 		return nil, fmt.Errorf("is neither a folder nor a %s", definition.MainFile)
 	}
-	bundle, err := definition.Load(os.DirFS(dir), ".")
-	if err != nil {
-		return nil, err
-	}
-	return bundle, inputschema.CheckBundle(bundle)
+	return definition.Load(os.DirFS(dir), ".")
 }

@@ -3,10 +3,13 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -72,11 +75,10 @@ func tryTest(ctx context.Context, job agent.TryJob, test *definition.Test) (trie
 	}
 	job.Values, job.RunLimit = test.Values, test.Duration.Std()
 	for _, f := range test.Files {
-		job.Files = append(job.Files, ownFile(job.Bundle, f.Input, f.Path))
-	}
-	if err := checkSchemas(&job); err != nil {
-		result.Outcome, result.Message = definition.Failed, err.Error()
-		return result, nil
+		data := job.Bundle.File(f.Path).Data
+		job.Files = append(job.Files, agent.TryFile{
+			Input: f.Input, Name: path.Base(f.Path), Content: io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))),
+		})
 	}
 
 	tried, err := agent.Try(ctx, job)

@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"consort/coordinator/state"
-	"consort/shared/markdown"
 	"consort/shared/uws"
 )
 
@@ -22,7 +21,6 @@ var functions = template.FuncMap{
 	"asset":    assetPath,
 	"bytes":    Bytes,
 	"duration": Duration,
-	"markdown": func(text string) template.HTML { return template.HTML(markdown.HTML(text)) },
 	"number":   Number,
 	"phase":    PhaseWord,
 	"since":    Since,

@@ -13,6 +13,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 )
@@ -22,7 +23,7 @@ const writeTimeout = 60 * time.Second
 
 // SendFile sends a stored file and closes it. It supports Range, If-Range and If-None-Match (RFC 9110).
 func SendFile(c *fiber.Ctx, f *jobs.File) error {
-	contentType := jobs.MediaType(f.ContentType)
+	contentType := request.MediaType(f.ContentType)
 	c.Set(fiber.HeaderContentType, contentType)
 	c.Set(fiber.HeaderContentDisposition, contentDisposition(contentType, f.Name))
 	c.Set(fiber.HeaderAcceptRanges, "bytes")
@@ -149,7 +150,7 @@ func contentDisposition(contentType, name string) string {
 		how = "attachment"
 	}
 
-	name = jobs.CleanFileName(name)
+	name = request.CleanFileName(name)
 	if name == "" {
 		return how
 	}

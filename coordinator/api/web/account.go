@@ -26,7 +26,6 @@ type accountPage struct {
 	Name, FullName, Email, Roles, Groups string
 
 	Jobs, Space         usedLimit
-	Uploads             *uploadSection
 	Largest, Expiring   []storedJob
 	ConfirmURL, KeepURL string
 
@@ -37,7 +36,6 @@ type accountPage struct {
 	PasswordURL      string
 	NewToken         string // shown once
 	Providers        providerTable
-	Credentials      *credentialSection
 
 	Root string // for links to the manual
 }
@@ -74,10 +72,10 @@ type tokenRow struct {
 	Current          bool // the page was requested with it
 }
 
-func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "", credentialSection{}) }
+func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "") }
 
-// sendAccount sends the page, with a new token if there is one, and with the outcome of a form about credentials.
-func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credentialSection) error {
+// sendAccount sends the page, with a new token if there is one.
+func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string) error {
 	p := request.Principal(c)
 	u, err := h.Accounts.Usage(request.Context(c), p, p.Owner())
 	if err != nil {
@@ -94,13 +92,7 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credential
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,
 		Providers: h.providerTable(c, u.User),
 	}
-	if content.Uploads, err = h.uploadSection(c); err != nil {
-		return err
-	}
 	if err := h.addTokens(c, content); err != nil {
-		return err
-	}
-	if content.Credentials, err = h.credentialSection(c, outcome); err != nil {
 		return err
 	}
 	return h.pages.Send(c, "account", page.Page{Title: "Account", Section: "account", Content: content})
@@ -226,7 +218,7 @@ func (h *Handlers) postToken(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.sendAccount(c, token, credentialSection{})
+	return h.sendAccount(c, token)
 }
 
 // postRevoke revokes a token, or ends a session.

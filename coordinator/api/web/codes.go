@@ -20,7 +20,6 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/definition"
-	"consort/shared/markdown"
 	"consort/shared/uws"
 )
 
@@ -229,7 +228,7 @@ func isTest(d *definitions.Published) int {
 
 // firstSentence returns the first sentence of a description.
 func firstSentence(text string) string {
-	text = markdown.Plain(text)
+	text = strings.Join(strings.Fields(text), " ")
 	if i := strings.Index(text, ". "); i >= 0 {
 		return text[:i+1]
 	}

@@ -29,11 +29,9 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
-	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
-	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 )
@@ -44,9 +42,7 @@ var templates embed.FS
 // Config has the services that the pages use.
 type Config struct {
 	Accounts    *accounts.Service
-	Credentials *credentials.Service
 	Jobs        *jobs.Service
-	Uploads     *resumable.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler
@@ -93,10 +89,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/live", h.getCodesLive)
 	r.Get("/account", h.getAccount)
 	r.Post("/account/keep", h.postKeep)
-	r.Post("/account/uploads", h.postDeleteUpload)
 	r.Post("/account/tokens", h.postToken)
 	r.Post("/account/revoke", h.postRevoke)
-	r.Post("/account/credentials", h.postCredential)
 	r.Post("/account/disconnect", h.postDisconnect)
 
 	r.Get("/jobs", h.getJobs)

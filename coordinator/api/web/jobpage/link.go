@@ -3,7 +3,6 @@ package jobpage
 import (
 	"encoding/json"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -14,7 +13,6 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
-	"consort/coordinator/jobs"
 	"consort/coordinator/pki"
 )
 
@@ -26,7 +24,6 @@ var errNoLink = httperror.NotFound("this link is not valid any more; open the pa
 type fileLink struct {
 	Job, Result string
 	User        auth.Principal
-	AsVOTable   bool `json:",omitempty"` // a table of text is converted
 }
 
 // signLink returns a token that contains a link.
@@ -57,18 +54,9 @@ func (h *Handlers) getLink(c *fiber.Ctx) error {
 		return httperror.NotFound("the job has no such file")
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
-	address := request.Base(c) + request.EscapePath("open", jobs.CleanFileName(o.FileName))
-	link := fileLink{
-		Job: j.Id, Result: o.Id, User: page.LinkUser(request.Principal(c)), AsVOTable: c.Query("as") == "votable",
-	}
-	if link.AsVOTable {
-		address += ".vot"
-	}
-	address += "?key=" + h.signLink(link, time.Now()) // the log has no queries
-	if hdu := c.QueryInt("hdu"); hdu > 0 {
-		address += "#" + strconv.Itoa(hdu) // as TOPCAT names an HDU
-	}
-	return c.SendString(address)
+	address := request.Base(c) + request.EscapePath("open", request.CleanFileName(o.FileName))
+	key := h.signLink(fileLink{j.Id, o.Id, page.LinkUser(request.Principal(c))}, time.Now())
+	return c.SendString(address + "?key=" + key) // the log has no queries
 }
 
 // openLink answers with the file of a link. Whoever has the link may read it. The name in the address is only for
@@ -89,15 +77,9 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 	if o == nil {
 		return errNoLink
 	}
-	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
-		return err
-	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err
-	}
-	if link.AsVOTable {
-		return sendAsVOTable(c, f)
 	}
 	return response.SendFile(c, f)
 }

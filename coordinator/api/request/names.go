@@ -1,10 +1,12 @@
-package jobs
+package request
 
 import (
 	"mime"
 	"path"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gofiber/fiber/v2"
 )
 
 // CleanFileName returns the last part of a client's file name without control characters. It is only for display, never
@@ -27,10 +29,10 @@ func CleanFileName(name string) string {
 func MediaType(declared string) string {
 	kind, params, err := mime.ParseMediaType(declared)
 	if err != nil || !strings.Contains(kind, "/") || !utf8.ValidString(declared) {
-		return "application/octet-stream"
+		return fiber.MIMEOctetStream
 	}
 	if s := mime.FormatMediaType(kind, params); s != "" && len(s) < 255 {
 		return s
 	}
-	return "application/octet-stream"
+	return fiber.MIMEOctetStream
 }

@@ -1,2 +1,0 @@
-name: blazar
-index: 2.6

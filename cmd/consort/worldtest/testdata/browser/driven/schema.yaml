@@ -1,2 +1,0 @@
-properties:
-  index: {type: number}

@@ -1,2 +1,0 @@
-#!/bin/sh
-find data -type f -exec cat {} + | wc -l >count.txt
