@@ -39,6 +39,7 @@ import (
 	"consort/agent/client"
 	"consort/agent/journal"
 	"consort/agent/staging"
+	"consort/agent/stay"
 	"consort/shared/atomicfile"
 	"consort/shared/siteapi"
 	"consort/shared/tlsconfig"
@@ -168,6 +169,10 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 
+	if rt.Stays, err = stay.Open(rt.Dir); err != nil {
+		return nil, err
+	}
+
 	// After openWorkFolder, because it reads the attempts' folders.
 	a.rt = rt
 	if err := a.openBatch(state("batch"), &opened); err != nil {
@@ -292,6 +297,15 @@ func (a *Agent) startAttempt(ctx context.Context, at *attempt.Attempt) {
 			a.stop(fmt.Errorf("stop the agent, so that no result is lost: %w", err))
 		}
 	})
+}
+
+// serveStays looks after the results that stay here, in the background. It needs the addresses that a poll brings.
+func (a *Agent) serveStays(ctx context.Context, isExpected bool) {
+	server := &stay.Server{
+		Store: a.rt.Stays, Client: a.client, Push: a.pusher.Push, Logger: a.logger,
+		HasAttempt: func(ref siteapi.AttemptRef) bool { return a.findAttempt(ref) != nil },
+	}
+	a.wg.Go(func() { server.Run(ctx, isExpected) })
 }
 
 // allAttempts returns the attempts, in no particular order.

@@ -17,6 +17,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/policy"
 	"consort/agent/software"
+	"consort/agent/stay"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
@@ -225,10 +226,12 @@ func permissionOf(p *policy.Policy, d *definition.Definition) (attempt.Permissio
 	}
 	installed, image := p.Installed(names...)
 	setup, err := software.Choose(p, d.Software)
+	var room stay.Room
+	room.Bytes, room.Seconds = p.Stay.Room()
 	return attempt.Permission{
 		Software: installed, Image: image, Variables: p.Variables(names...), Setup: setup, ReadOnly: p.ReadOnlyFolders(),
 		URLs: p.Fetch.URLs, MaxInput: p.Fetch.MaxBytes(), Data: p.Data, MaxUnpacked: p.Unpack.MaxBytes(),
-		Cache: p.Cache,
+		Cache: p.Cache, StayRoom: room,
 	}, err
 }
 

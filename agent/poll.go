@@ -227,6 +227,9 @@ func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (
 	news, a.answered = !a.answered, true
 	a.pusher.acceptNewHostKey(answer.SFTP, a.cfg.hostKeysFile())
 	a.pusher.SetServers(a.pusher.trusted(answer.SFTP))
+	if news {
+		a.serveStays(ctx, answer.Stays)
+	}
 
 	for _, ref := range answer.Cancel {
 		news = a.cancelAttempt(ctx, ref) || news

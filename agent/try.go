@@ -136,6 +136,7 @@ func (job *TryJob) lease(cache *staging.Cache) (*siteapi.Lease, error) {
 			if ref.Kind == definition.FromID {
 				ref = definition.Reference{Kind: definition.FromURL, Ref: d.Input(in.Name).URLOf(ref.Ref)}
 			}
+			ref.Ref = siteapi.FetchURL(ref.Ref, "", "")
 			file, err := job.input(cache, in.Name, ref)
 			if err != nil {
 				return nil, fmt.Errorf("input %s: %w", in.Name, err)
@@ -154,7 +155,7 @@ func (job *TryJob) references() map[string][]definition.Reference {
 			continue
 		}
 		for _, text := range job.Values[name] {
-			all[name] = append(all[name], definition.ParseReference(text))
+			all[name] = append(all[name], job.Bundle.Definition.Input(name).ParseReference(text))
 		}
 	}
 	for i, f := range job.Files {

@@ -103,6 +103,7 @@ func (s *Server) startBackground(context.Context) error {
 	b.start("serve HTTP", func(ctx context.Context) error { return s.api.Serve(ctx, s.http) })
 	b.start("serve SFTP", func(ctx context.Context) error { return sftp.Serve(ctx, s.sftp) })
 	b.eraser = b.newTask("erasures", s.runErasures)
+	b.startLoop(s.resumable.Run)
 	b.startLoop(s.allFiles.Run)
 	b.start("checks of stored files", s.files.RunChecks)
 	if s.metrics != nil {

@@ -37,6 +37,7 @@ import (
 	"consort/coordinator/pki"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
+	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitetests"
@@ -95,6 +96,7 @@ type Server struct {
 	sites       *sites.Service
 	attempts    *attempts.Service
 	live        *attempts.LiveLogs
+	resumable   *resumable.Service
 	jobs        *jobs.Service
 	sweeps      *sweeps.Service
 	changes     scheduler.Changes
@@ -288,7 +290,13 @@ func (s *Server) buildServices(context.Context) error {
 // buildJobs creates the services for jobs and attempts, and the uploads.
 func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.live = attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
+	s.resumable = resumable.New(resumable.Config{
+		Node: s.identity.Node, Log: s.log, State: s.state, Disk: s.files, Guard: guard, Replica: s.replica, Port: s.port,
+		MaxSize: s.cfg.Files.maxUpload(), HasBucket: s.cfg.Files.S3 != nil, Key: s.secret.Key("ids of uploads"),
+		WallClock: s.cfg.WallClock, Logger: s.cfg.Logger.With("part", "resumable"),
+	})
 	s.jobs = jobs.New(jobs.Config{
+		Resumable: s.resumable, MaxUploadSize: s.cfg.Files.maxUpload(),
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
@@ -312,6 +320,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
+		WallClock: s.cfg.WallClock,
 	})
 	leases.attempts = s.attempts
 	return nil

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/filestore/local"
 	"consort/coordinator/filestore/s3"
 	"consort/coordinator/housekeeping"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/config"
 )
@@ -18,7 +19,11 @@ import (
 type FilesConfig struct {
 	Copies int        `toml:"copies"` // nodes that keep each file; default 3
 	S3     *s3.Bucket `toml:"s3"`     // keeps the files in place of the nodes
+
+	MaxUpload config.Size `toml:"max_upload"` // of one file that a user uploads; default 1 TiB
 }
+
+func (f *FilesConfig) maxUpload() int64 { return cmp.Or(int64(f.MaxUpload), jobs.DefaultUploadSize) }
 
 // check checks the table in the file at path, and makes its paths absolute.
 func (f *FilesConfig) check(path string) error {
@@ -26,6 +31,8 @@ func (f *FilesConfig) check(path string) error {
 		return locate(path, config.Errors{{File: path, Key: "files." + key, Problem: problem}})
 	}
 	switch {
+	case f.MaxUpload > jobs.MaxUploadSize:
+		return wrong("max_upload", "must be at most "+config.Size(jobs.MaxUploadSize).String())
 	case f.Copies != 0 && f.S3 != nil:
 		return wrong("copies", "has no effect with [files.s3]: the object store makes the copies")
 	case f.Copies != 0 && f.Copies < local.SafeCopies:

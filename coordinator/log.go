@@ -74,7 +74,7 @@ func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*comma
 func freesSpace(c *command.Command) bool {
 	switch c.Body.(type) {
 	case *command.Command_AbortJob, *command.Command_DeleteJobs, *command.Command_ArchiveJobs, *command.Command_Purge,
-		*command.Command_ForgetContent, *command.Command_ExpireRequests,
+		*command.Command_ForgetContent, *command.Command_ExpireRequests, *command.Command_RemoveUpload,
 		*command.Command_ExpireSessions, *command.Command_MarkNotified:
 		return true
 	}
@@ -141,6 +141,9 @@ func (s *Server) publish(events []state.Event) {
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
 		out[i] = watch.Event{Job: e.Job, Site: e.Site}
+		if e.Kind == state.StayEvent {
+			out[i].Site = state.StayTopic(e.Site)
+		}
 		if e.Kind == state.JobEvent || e.Kind == state.SweepEvent {
 			out[i].Owner = watch.Owner(e.Owner)
 		}

@@ -108,6 +108,19 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/groups/:name/budget"}: {""},
 	{"POST", "/usage/budget"}:                 {"group=users&from=2020-01&to=2039-01&hours=0"},
 
+	{"PUT", "/api/v1/credentials/:name"}:    {`{"prefixes":["https://a.example/"],"sites":[]}`}, // refused, like a token
+	{"PATCH", "/api/v1/credentials/:name"}:  {`{"sites":["paris"]}`},
+	{"DELETE", "/api/v1/credentials/:name"}: {""},
+	{"POST", "/account/credentials"}:        {"do=change&name=eso&site=paris", "do=remove&name=eso"},
+
+	// Package resumable tries the uploads of another user, which need the headers of tus.
+	{"OPTIONS", "/api/v1/uploads"}:    {""},
+	{"POST", "/api/v1/uploads"}:       {""},
+	{"POST", "/api/v1/uploads/:id"}:   {"stolen"},
+	{"PATCH", "/api/v1/uploads/:id"}:  {"stolen"},
+	{"DELETE", "/api/v1/uploads/:id"}: {""},
+	{"POST", "/account/uploads"}:      {"upload=JOB"},
+
 	{"POST", "/sweeps/:name/retry"}:  {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
 	{"POST", "/sweeps/:name/delete"}: {""},

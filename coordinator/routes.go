@@ -31,6 +31,7 @@ import (
 	"consort/coordinator/api/wheel"
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
+	"consort/coordinator/credentials"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
@@ -72,7 +73,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
-			SiteStatus: s.siteStatus(guard),
+			Uploads: s.resumable, SiteStatus: s.siteStatus(guard), Credentials: s.credentials(guard),
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -85,6 +86,13 @@ func (s *Server) imports(guard *auth.Guard) *imports.Service {
 		Log: s.log, State: s.state, Accounts: s.accounts, Files: s.allFiles, Disk: s.files, Jobs: s.jobs,
 		Definitions: s.definitions, Guard: guard,
 	})
+}
+
+func (s *Server) credentials(guard *auth.Guard) *credentials.Service {
+	return &credentials.Service{
+		Log: s.log, Accounts: s.state.Accounts(), Jobs: s.jobs, Guard: guard, WallClock: s.cfg.WallClock,
+		Logger: s.cfg.Logger.With("part", "credentials"),
+	}
 }
 
 func (s *Server) siteStatus(guard *auth.Guard) *sitestatus.Service {
@@ -121,7 +129,8 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Guard: guard, Feeds: feeds, OpenID: s.openID(), Logger: s.cfg.Logger.With("part", "pages"),
-		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes,
+		Uploads: s.resumable,
+		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes, Credentials: s.credentials(guard),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("web pages: %w", err)

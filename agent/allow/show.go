@@ -99,7 +99,14 @@ func requests(d *definition.Definition, hidden []string) []string {
 }
 
 func describeResources(l definition.Limits) string {
-	text := fmt.Sprintf("up to %d cores and %v of memory", l.Cores.Max*max(1, l.Tasks.Max), l.Memory.Max)
+	cores, memory := fmt.Sprintf("up to %d cores", l.Cores.Max*max(1, l.Tasks.Max)), fmt.Sprint(l.Memory.Max, " of memory")
+	if l.OpenCores {
+		cores = fmt.Sprintf("%d cores (users can ask for more; max_cores limits them)", l.Cores.Default*max(1, l.Tasks.Max))
+	}
+	if l.OpenMemory {
+		memory = fmt.Sprint(l.Memory.Default, " of memory (users can ask for more; max_memory limits them)")
+	}
+	text := cores + " and " + memory
 	if l.Nodes.Max > 1 {
 		text += fmt.Sprintf(" on each of up to %d nodes", l.Nodes.Max)
 	}

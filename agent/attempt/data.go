@@ -95,7 +95,7 @@ const maxKeptResults = 1000
 func (a *Attempt) keepResults(ctx context.Context, files []sentFile) {
 	room := a.rt.Cache.RoomForResults()
 	for _, m := range files[:min(len(files), maxKeptResults)] {
-		if m.Size > room || m.SHA256 == "" {
+		if m.Size > room || m.SHA256 == "" || m.Stays {
 			continue
 		}
 		room -= m.Size

@@ -30,26 +30,63 @@ func fetchLimitsOf(def *definition.Input, permission *Permission) fetchLimits {
 	return l
 }
 
-// download fetches an input by its URL into the cache. It adds hash, size and protocol to the input's transfer, and
-// sets the name that its source gives it.
-func (a *Attempt) download(ctx context.Context, in *input) error {
+// download fetches an input by its URL into the cache, and follows DataLink answers. It adds hash, size and protocol to
+// the input's transfer, and sets the name that its source gives it.
+func (a *Attempt) download(ctx context.Context, in *input) (err error) {
 	limits := fetchLimitsOf(in.def, in.permission)
-	var got staging.Download
-	err := a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
-		got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, in.URL, limits.Rules)
+	if limits.Credential, err = a.credentialOf(ctx, in); err != nil {
+		return err
+	}
+	if limits.Credential != nil {
+		limits.Owner = a.lease.Owner
+	}
+
+	for address, links := in.URL, 0; links <= maxDataLinks; links++ {
+		got, err := a.downloadURL(ctx, in, address, limits)
+		if err != nil {
+			return err
+		}
+		next, err := a.dataLinkTarget(ctx, in, address, got)
+		if err != nil {
+			return err
+		}
+		if next == "" {
+			in.transfer.SHA256, in.transfer.Bytes, in.transfer.Protocol = got.SHA256, got.Size, got.Scheme
+			in.sourceName = got.Name
+			return a.checkPage(ctx, in, got)
+		}
+		address = next
+		a.notef("input %s is the file #this of a DataLink answer: %.300s",
+			in.Name, withoutSecret(prov.PublicURL(address), limits.Credential))
+	}
+	return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", in.Name, maxDataLinks)
+}
+
+// downloadURL fetches one URL for an input into the cache.
+func (a *Attempt) downloadURL(
+	ctx context.Context, in *input, address string, limits fetchLimits,
+) (got staging.Download, err error) {
+	err = a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
+		if got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, address, limits.Rules); err != nil {
+			err = redactedError{err, limits.Credential}
+		}
 		return got.Size, err
 	})
+	got.Target, got.Name = withoutSecret(got.Target, limits.Credential), withoutSecret(got.Name, limits.Credential)
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return got, context.Cause(ctx)
 	case errors.Is(err, staging.ErrDisk):
-		return preparationFailure(err)
+		return got, preparationFailure(err)
+	case errors.Is(err, staging.ErrCredential):
+		return got, credentialFailure(in, err.Error())
+	case errors.Is(err, staging.ErrNoLogin) && address != in.URL:
+		return got, failf(definition.ClassUser, "input %s: %v; one credential needs two prefixes: for this file, and for "+
+			"the DataLink answer %s that names it", in.Name, err, prov.PublicURL(in.URL))
 	case err != nil:
-		return failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
+		return got, failf(downloadClass(err, limits), "input %s: %v", in.Name, err)
 	}
-	in.transfer.SHA256, in.transfer.Bytes, in.transfer.Protocol = got.SHA256, got.Size, got.Scheme
-	in.sourceName = got.Name
-	return a.checkPage(ctx, in, got)
+	return got, nil
 }
 
 const (
@@ -152,8 +189,11 @@ func (a *Attempt) pageFailure(in *input, got staging.Download, format int) error
 	if got.Target != "" {
 		what = "redirects to " + got.Target + ", which " + what
 	}
-	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or upload the "+
-		"file if it needs a login", in.Name, prov.PublicURL(in.URL), what)
+	if in.Credential != "" && (isLogin || got.Target != "") {
+		return credentialFailure(in, prov.PublicURL(in.URL)+" "+what)
+	}
+	return failf(definition.ClassUser, "input %s: %s %s, not data; give the address of the file itself, or store a "+
+		"credential if it needs a login", in.Name, prov.PublicURL(in.URL), what)
 }
 
 func isHTMLName(name string) bool {

@@ -47,8 +47,9 @@ func (a *Attempt) prepareCommit(ctx context.Context, sent manifest) error {
 	if err != nil {
 		return err
 	}
-	return a.saveFinalMessage(journal.Committing,
-		siteapi.CommitRequest{Parts: sent.parts, Hash: sent.hash, Facts: facts, Fragment: fragment})
+	return a.saveFinalMessage(journal.Committing, siteapi.CommitRequest{
+		Parts: sent.parts, Hash: sent.hash, Facts: facts, Fragment: fragment, StaySeconds: a.stayRoom().Seconds,
+	})
 }
 
 // commit sends the commit, which makes the results visible. After a lost answer the same message is sent again.

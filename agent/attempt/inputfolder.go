@@ -92,7 +92,7 @@ func (a *Attempt) placeMember(ctx context.Context, in *input, root *os.Root, nam
 	defer dst.Close()
 
 	inCache := false
-	err = a.rt.Cache.Use(sum, func(src *os.File) error {
+	err = a.useFile(sum, func(src *os.File) error {
 		inCache = true
 		return staging.CopyVerified(ctx, dst, src, sum)
 	})

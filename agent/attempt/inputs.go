@@ -110,6 +110,10 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 	if in.ListSize > 0 {
 		return a.placeFolder(ctx, in)
 	}
+	if in.URL == "" && a.rt.Stays.Has(in.SHA256) {
+		in.transfer.Protocol = "file"
+		return a.placeCached(ctx, in)
+	}
 	if in.URL == "" {
 		if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), in.SHA256, in.Size); err != nil {
 			return fmt.Errorf("fetch input %s: %w", in.Name, err)
@@ -135,7 +139,7 @@ func (a *Attempt) placeInput(ctx context.Context, in *input) error {
 // placeCached gives the job a file of the cache.
 func (a *Attempt) placeCached(ctx context.Context, in *input) error {
 	in.transfer.End = now()
-	err := a.rt.Cache.Use(in.transfer.SHA256, func(src *os.File) error {
+	err := a.useFile(in.transfer.SHA256, func(src *os.File) error {
 		if !in.def.Unpack {
 			return a.copyInput(ctx, in, src)
 		}

@@ -17,13 +17,16 @@ import (
 func distinctFiles(lines []sentFile) []sentFile {
 	seen := make(map[string]bool, len(lines))
 	return slices.DeleteFunc(slices.Clone(lines), func(f sentFile) bool {
+		if f.Stays {
+			return true
+		}
 		skip := seen[f.Path] || filelist.IsFolder(f.Path)
 		seen[f.Path] = true
 		return skip
 	})
 }
 
-// withHashes returns the lines of the folders and of the files that are sealed.
+// withHashes returns the lines of the folders and of the files that are sealed or stay.
 func withHashes(lines []sentFile, sealed []siteapi.ManifestFile) []sentFile {
 	byPath := make(map[string]*siteapi.ManifestFile, len(sealed))
 	for i := range sealed {
@@ -31,9 +34,9 @@ func withHashes(lines []sentFile, sealed []siteapi.ManifestFile) []sentFile {
 	}
 	complete := make([]sentFile, 0, len(lines))
 	for _, line := range lines {
-		if f := byPath[line.Path]; f != nil {
+		if f := byPath[line.Path]; f != nil && !line.Stays {
 			line.SHA256, line.Size, line.Proof = f.SHA256, f.Size, f.Proof
-		} else if !filelist.IsFolder(line.Path) {
+		} else if !filelist.IsFolder(line.Path) && !line.Stays {
 			continue
 		}
 		complete = append(complete, line)

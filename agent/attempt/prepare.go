@@ -184,7 +184,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	return func(d *entryData) {
 		d.MayRun = true
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
-		d.Placement, d.CacheDir = permission.Placement, ownCache
+		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly

@@ -13,6 +13,7 @@ import (
 	"consort/agent/policy"
 	"consort/agent/software"
 	"consort/agent/staging"
+	"consort/agent/stay"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -43,6 +44,7 @@ type Runtime struct {
 	Client      *client.Client
 	Pusher      Pusher
 	Cache       *staging.Cache
+	Stays       *stay.Store
 	Downloader  *staging.Downloader
 	Fragments   *FragmentChain
 	Definitions *Definitions
@@ -83,6 +85,7 @@ type Permission struct {
 	MaxUnpacked int64         // bytes of all inputs that are unpacked
 	ReadOnly    []string      // folders with data and software that no job may change
 	Cache       policy.Cache  // where the code keeps what it downloads
+	StayRoom    stay.Room     // for results that stay at the site
 
 	Software  []siteapi.Software // installed versions of what the code needs, for provenance
 	Setup     software.Setup     // how the code gets its software

@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/stay"
 	"consort/shared/siteapi"
 )
 
@@ -36,6 +37,7 @@ type entryData struct {
 
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
+	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 }
 
 func (a *Attempt) stage() journal.Stage {

@@ -30,6 +30,9 @@ func (a *Attempt) upload(ctx context.Context) error {
 		if outputs, err = a.findOutputs(ctx); err != nil {
 			return a.asLostOutputs(err)
 		}
+		if outputs, err = a.keepAtSite(ctx, outputs); err != nil {
+			return err
+		}
 	}
 
 	var files []sentFile

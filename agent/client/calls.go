@@ -27,6 +27,19 @@ func (c *Client) Poll(ctx context.Context, poll *siteapi.PollRequest) (*siteapi.
 	return &answer, nil
 }
 
+// Stays lists the results that stay at the site, once. A coordinator may hold the request for its Wait.
+func (c *Client) Stays(ctx context.Context, message siteapi.StaysRequest) (*siteapi.StaysResponse, error) {
+	r, err := jsonRequest(siteapi.StaysPath, message, time.Duration(message.Wait)*time.Second+smallTimeout)
+	if err != nil {
+		return nil, err
+	}
+	var answer siteapi.StaysResponse
+	if err := c.callCompressed(ctx, r, &answer); err != nil {
+		return nil, err
+	}
+	return &answer, nil
+}
+
 // Confirm confirms leases that are in the journal now, and returns those that the site keeps.
 func (c *Client) Confirm(ctx context.Context, message siteapi.ConfirmRequest) ([]Ref, error) {
 	r, err := jsonRequest(siteapi.ConfirmPath, message, smallTimeout)
@@ -51,6 +64,13 @@ func (c *Client) Secrets(ctx context.Context, ref Ref) ([]siteapi.Parameter, err
 	var answer siteapi.Secrets
 	err := c.repeatCall(ctx, r, &answer)
 	return answer.Parameters, err
+}
+
+// Credential returns a credential that an input of the attempt names.
+func (c *Client) Credential(ctx context.Context, ref Ref, name string) (*siteapi.Credential, error) {
+	r := &request{method: http.MethodGet, path: path(ref, "credentials/"+url.PathEscape(name)), timeout: smallTimeout}
+	answer := new(siteapi.Credential)
+	return answer, c.repeatCall(ctx, r, answer)
 }
 
 // Report sends the progress of an attempt once. It is only for users who watch the job, so the caller may drop it.

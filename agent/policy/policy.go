@@ -44,6 +44,7 @@ type Policy struct {
 	Data        []Data              `toml:"data,omitempty"`        // inputs that are at the site already
 	Unpack      Unpack              `toml:"unpack,omitempty"`      // limits for inputs that are unpacked
 	Cache       Cache               `toml:"cache,omitempty"`       // where codes keep what they download
+	Stay        *Stay               `toml:"stay,omitempty"`        // room for results that stay here; missing: none do
 	Energy      *Energy             `toml:"energy,omitempty"`      // factors for the estimate of energy; missing: it is unknown
 	Allow       []Rule              `toml:"allow"`                 // what may run; nothing else
 
@@ -159,6 +160,7 @@ func Parse(file string, text []byte) (*Policy, error) {
 // []" or "max_cores = 0" may mean that nothing is allowed.
 func (p *Policy) emptyLimits(where *config.Positions) []problem {
 	found := append(p.Fetch.emptyLimits(where), p.Unpack.emptyLimits(where)...)
+	found = append(found, p.Stay.emptyLimits(where)...)
 	for i, rule := range p.Allow {
 		for _, clause := range []struct {
 			key   string

@@ -40,7 +40,8 @@ const (
 	defaultWindow  = 5 * time.Minute
 )
 
-// Downloader fetches files by their URLs. It sends no credentials, cookies or Referer. The zero value is ready.
+// Downloader fetches files by their URLs. It sends no Referer, and no login but that of the Rules. The zero value is
+// ready.
 type Downloader struct {
 	Agent   string        // User-Agent header; empty: "consort-agent"
 	Idle    time.Duration // longest time without data; 0: a minute
@@ -53,6 +54,9 @@ type Downloader struct {
 type Rules struct {
 	URLs     []string // patterns of allowed URLs, also for redirects; see siteapi.CheckURLPattern
 	MaxBytes int64    // bytes
+
+	Credential *siteapi.Credential // nil: none
+	Owner      string              // of the credential
 }
 
 // receiver handles a response. It must read body instead of the response's own.
@@ -94,12 +98,15 @@ func (d *Downloader) get(ctx context.Context, u *url.URL, rules Rules, condition
 	req.Header.Set("User-Agent", cmp.Or(d.Agent, "consort-agent"))
 	req.Header.Set("Accept-Encoding", "identity") // the file itself, not compressed
 
-	client := &http.Client{Transport: &guardedTransport{rules, d.TLS}, CheckRedirect: rules.checkRedirect}
+	client := &http.Client{Transport: &guardedTransport{rules, d.TLS}, CheckRedirect: rules.follow}
 	resp, err := client.Do(req)
 	if err != nil {
 		return withoutURL(ctx, err)
 	}
 	defer resp.Body.Close()
+	if err := rules.checkLogin(resp, condition != nil); err != nil {
+		return err
+	}
 	if err := checkResponse(resp, rules.MaxBytes, condition != nil); err != nil {
 		if target := redirectTarget(resp); target != "" {
 			return fmt.Errorf("%w (after a redirect to %s)", err, target)
@@ -173,8 +180,7 @@ func checkResponse(resp *http.Response, most int64, isConditional bool) error {
 	case code != http.StatusOK && isConditional:
 		return errOtherVersion // a plain request shows whether the condition or the file is the cause
 	case code == http.StatusUnauthorized, code == http.StatusForbidden:
-		return fmt.Errorf("%w: the server answers %d %s; a site cannot log in, so upload the file if it needs a login",
-			ErrNoFile, code, http.StatusText(code))
+		return fmt.Errorf("%w: the server answers %d %s; %w", ErrNoFile, code, http.StatusText(code), ErrNoLogin)
 	case code != http.StatusOK:
 		return fmt.Errorf("%w: the server answers %d %s", ErrNoFile, code, http.StatusText(code))
 	case resp.ContentLength > most:

@@ -60,5 +60,5 @@ func IsTransient(err error) bool {
 	case errors.As(err, &certificate), errors.As(err, &record), errors.Is(err, http.ErrSchemeMismatch):
 		return false
 	}
-	return err != nil && !endsDownload(err)
+	return err != nil && !endsDownload(err) && !errors.Is(err, ErrCredential)
 }

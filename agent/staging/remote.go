@@ -41,10 +41,10 @@ type outcome struct {
 // Download brings the present file at a URL into the cache. It always asks the server, but fetches only what the cache
 // does not have. Concurrent callers share a request that began after their calls.
 //
-// It fails with ErrNotAllowed, ErrNoFile, ErrTooLarge, ErrMismatch or ErrDisk. For other errors, see IsTransient.
-// Errors have no secret parts of the URL.
+// It fails with ErrNotAllowed, ErrNoFile, ErrCredential, ErrTooLarge, ErrMismatch or ErrDisk. For other errors, see
+// IsTransient. Errors have no secret parts of the URL.
 func (c *Cache) Download(ctx context.Context, d *Downloader, address string, rules Rules) (Download, error) {
-	called, key := time.Now(), noteKey(address)
+	called, key := time.Now(), rules.cacheKey(address)
 	l, unlock, err := c.locks.lock(ctx, key)
 	if err != nil {
 		return Download{}, err
@@ -175,7 +175,7 @@ func (r *remoteFile) requestUntilComplete(ctx context.Context) error {
 			pause.Reset()
 		}
 		if !r.canResume() || endsDownload(err) || errors.Is(err, errSlow) || resumes == maxResumes ||
-			RetryAfter(err) > 0 || pause.Wait(ctx, 0) != nil {
+			errors.Is(err, ErrCredential) || RetryAfter(err) > 0 || pause.Wait(ctx, 0) != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func (r *guardedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 		t.Proxy = http.ProxyURL(via)
 		t.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
-	return t.RoundTrip(req)
+	return r.rules.send(t, req)
 }
 
 const dialTimeout = 20 * time.Second

@@ -45,8 +45,9 @@ func TestGuidesForAuthors(t *testing.T) {
 			if title == "Conda" && conda == "" {
 				testenv.Skip(t, "needs the environment of the recipe: name its folder in CONSORT_CONDA_PREFIX")
 			}
-			if title == "A Measurement Set" && exec.Command(python, "-c", "import casacore.tables").Run() != nil {
-				testenv.Skip(t, "needs python3-casacore")
+			module := map[string]string{"A Measurement Set": "casacore", "A notebook": "nbclient", "Gammapy": "gammapy"}[title]
+			if module != "" && exec.Command(python, "-c", "import "+module).Run() != nil {
+				testenv.Skip(t, "needs python3-"+module)
 			}
 			run(t, recipe)
 		})

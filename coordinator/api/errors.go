@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -62,7 +63,7 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 		return sendJSON(c, fiber.MIMEApplicationJSON, siteapi.Error{Code: f.Code, Message: f.Message})
 	case strings.HasPrefix(path, "/api/v1/"), strings.Contains(c.Get(fiber.HeaderAccept), userapi.ProblemType):
 		return sendJSON(c, userapi.ProblemType, userapi.Problem{
-			Type: "about:blank", Title: http.StatusText(f.Status), Status: f.Status,
+			Type: "about:blank", Title: cmp.Or(http.StatusText(f.Status), f.Code), Status: f.Status,
 			Detail: f.Message, Code: f.Code, RequestID: request.ID(c), Errors: httperror.FieldProblems(err),
 		})
 	}

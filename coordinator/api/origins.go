@@ -25,7 +25,8 @@ const embedScript = "/embed.js"
 const (
 	allowedMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
 	allowedHeaders = "Authorization, Content-Type, X-Requested-With, X-CSRFToken, Idempotency-Key, Last-Event-ID, " +
-		"Range, If-Range, If-None-Match, Cache-Control, " + requestIDHeader
+		"Range, If-Range, If-None-Match, Cache-Control, " + requestIDHeader +
+		", Tus-Resumable, Upload-Length, Upload-Offset, Upload-Metadata, Upload-Checksum, X-HTTP-Method-Override"
 	// exposedHeaders ends with "*" for all others, such as those of logs. It is valid because cookies are not allowed.
 	exposedHeaders = "Location, Content-Disposition, Content-Range, ETag, Link, Retry-After, *"
 	// preflightLife is how many seconds a browser keeps the answer to OPTIONS.

@@ -35,6 +35,7 @@ import (
 // State reads the replicated state.
 type State interface {
 	Level() uint32
+	Accounts() *state.Accounts
 	View(func(*state.View) error) error
 	OpenAttempts(site string) []state.OpenAttempt
 	WaitChecked(context.Context) error
@@ -81,6 +82,8 @@ type Config struct {
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.
 	Now func() time.Time
+	// WallClock is this node's wall clock.
+	WallClock func() time.Time
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
@@ -94,6 +97,7 @@ type Config struct {
 // Service is safe for concurrent use.
 type Service struct {
 	folders folderMembers
+	sent    sentInputs
 
 	cfg     Config
 	poll    func(context.Context, sitePoll) (*siteapi.PollResponse, error)
@@ -209,6 +213,14 @@ func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (s
 // That asks for each file, so a yes may come from a state that is a second old. Files of an attempt that has ended
 // meanwhile do no harm, because its commit is refused.
 func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint64) (uploads.Lease, error) {
+	lease := uploads.Lease{Job: job, Epoch: epoch, MaxFiles: MaxFiles, MaxBytes: MaxBytes, MaxFileBytes: MaxBytes}
+	if isStayUpload(epoch) {
+		_, err := s.wantedStay(ctx, Attempt{site, job, epoch})
+		if errors.Is(err, command.ErrStale) {
+			err = uploads.ErrNoLease
+		}
+		return lease, err
+	}
 	j, _, err := s.openAttemptLocal(Attempt{site, job, epoch})
 	if at := s.uploadsChecked.Load(); err != nil || at == nil || time.Since(*at) > time.Second {
 		begun := time.Now()
@@ -222,5 +234,5 @@ func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint6
 	if err != nil {
 		return uploads.Lease{}, err
 	}
-	return uploads.Lease{Job: job, Epoch: epoch, MaxFiles: MaxFiles, MaxBytes: MaxBytes, MaxFileBytes: MaxBytes}, nil
+	return lease, nil
 }

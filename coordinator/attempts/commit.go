@@ -18,6 +18,11 @@ func (s *Service) Commit(ctx context.Context, a Attempt, r siteapi.CommitRequest
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
+	for _, o := range manifest.GetOutputs() {
+		if o.Stay != nil {
+			o.Stay.KeepSeconds = min(r.StaySeconds, maxStaySeconds)
+		}
+	}
 	failpoint.Here("coordinator-before-commit")
 	commit := &command.Commit{
 		Job: a.Job, Epoch: a.Epoch, Site: a.Site, Manifest: manifest, Facts: facts(r.Facts), Fragment: fragment(r.Fragment),

@@ -44,6 +44,7 @@ func (s *Service) grantPart(
 	ctx context.Context, site string, leases []siteapi.AttemptRef,
 ) (refused []siteapi.AttemptRef, err error) {
 	body := &command.GrantLeases{Site: site, WorkFolderId: s.cfg.Presence.Poll(site).WorkFolderID, Energy: s.energyOf(site)}
+	body.KeyExposed = s.isKeyExposed(site)
 	for _, ref := range leases {
 		body.Leases = append(body.Leases, &command.Lease{Job: ref.Job, Epoch: ref.Epoch})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -19,10 +20,14 @@ type MissingFile struct {
 	// Shared means that the file belongs to the definition: all of its jobs wait until the operator has restored it.
 	// Without it, the job's user must act.
 	Shared bool
+	Why    string // follows the name, for a file that the coordinators never had
 	Err    error
 }
 
 func (e *MissingFile) Error() string {
+	if e.Why != "" {
+		return e.Name + " " + e.Why
+	}
 	if e.Shared {
 		return e.Name + " is missing or damaged on the coordinator; the job starts when the operator has restored it"
 	}
@@ -47,10 +52,22 @@ func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*conte
 		}
 		return err
 	})
+	var in *command.Input // that has the file as data
+	if i := slices.IndexFunc(spec.GetInputs(), func(in *command.Input) bool {
+		return in.Sha256 == sha256 && in.HasStayedFile()
+	}); i >= 0 {
+		in = spec.Inputs[i]
+	}
 	if errors.Is(err, command.ErrNotFound) {
-		if in, listErr := s.findInFolders(spec.GetInputs(), sha256); in != nil {
+		var listErr error
+		if in, listErr = s.findInFolders(spec.GetInputs(), sha256); in != nil {
 			file, err = &MissingFile{Name: "a file of " + inputName(in.Name, in.FileName)}, listErr
 		}
+	}
+	if unsent, stayErr := s.refuseUnsent(j.Id, in); stayErr != nil {
+		return nil, stayErr
+	} else if unsent != nil {
+		return nil, s.returnForMissingFile(ctx, a, unsent)
 	}
 	var f *content.Reader
 	if err == nil {
@@ -117,8 +134,12 @@ func (s *Service) CheckDefinition(d *state.Definition) error {
 
 // checkInputs fails with a MissingFile if a site could not fetch an input that its lease names.
 func (s *Service) checkInputs(l *siteapi.Lease) error {
+	atSite, err := s.checkStays(siteapi.AttemptRef{Job: l.Job, Epoch: l.Epoch})
+	if err != nil {
+		return err
+	}
 	for _, in := range l.Inputs {
-		if in.SHA256 == "" { // the site fetches it from a URL
+		if in.SHA256 == "" || atSite[in.SHA256] { // without a hash, the site fetches it from a URL
 			continue
 		}
 		if err := s.checkFile(&MissingFile{Name: inputName(in.Name, in.FileName)}, in.SHA256); err != nil {

@@ -165,6 +165,10 @@ func (s *Service) DiscardEnded(ctx context.Context) {
 
 // hasEnded reports whether an attempt has certainly ended.
 func (s *Service) hasEnded(ctx context.Context, job string, epoch uint64) bool {
+	if isStayUpload(epoch) {
+		_, err := s.wantedStay(ctx, Attempt{Job: job, Epoch: epoch})
+		return errors.Is(err, command.ErrStale)
+	}
 	var attempt *state.Attempt
 	err := s.read(ctx, func(v *state.View) (err error) {
 		attempt, err = v.Attempt(job, epoch)

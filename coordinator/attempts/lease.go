@@ -63,6 +63,7 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 			return err
 		}
 		lease = s.makeLease(j, a, spec, d)
+		s.addCredentials(lease)
 		return nil
 	})
 	return lease, err

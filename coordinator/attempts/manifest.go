@@ -86,10 +86,14 @@ type results struct {
 	definition *definition.Definition
 	byOutput   map[string]*command.Output
 	lists      map[string]filelist.List // of collections
+	stayed     map[string]staySizes     // of the results that stay at the site
 }
 
 func newResults(d *definition.Definition) *results {
-	return &results{definition: d, byOutput: map[string]*command.Output{}, lists: map[string]filelist.List{}}
+	return &results{
+		definition: d, byOutput: map[string]*command.Output{}, lists: map[string]filelist.List{},
+		stayed: map[string]staySizes{},
+	}
 }
 
 func (r *results) add(files []*command.File) error {
@@ -112,11 +116,30 @@ func (r *results) add(files []*command.File) error {
 		case !out.Collection, out.Folder && !strings.HasPrefix(f.Path, r.lists[f.Output][0].Path):
 			return fmt.Errorf("%w: output %q has several files", command.ErrInvalid, f.Output)
 		}
+		if err := r.addStayed(out, o, f); err != nil {
+			return err
+		}
 		addFile(out, o, f)
 		if out.Collection {
 			r.lists[f.Output] = append(r.lists[f.Output], filelist.Entry{Path: f.Path, SHA256: f.Sha256})
 		}
 	}
+	return nil
+}
+
+// addStayed notes a file that stays at the site. All files of a result stay, or none.
+func (r *results) addStayed(out *command.Output, declared *definition.Output, f *command.File) error {
+	sizes := r.stayed[f.Output]
+	switch {
+	case f.IsFolder(), !f.Stayed && sizes == nil:
+		return nil
+	case !declared.Stay || !f.Stayed || sizes == nil && out.Files > 0:
+		return fmt.Errorf("%w: output %q cannot stay at the site, or only a part of it stays", command.ErrInvalid, f.Output)
+	case sizes == nil:
+		sizes = staySizes{}
+		r.stayed[f.Output] = sizes
+	}
+	sizes[f.Sha256] = f.Size
 	return nil
 }
 
@@ -146,6 +169,11 @@ func (r *results) outputs(complete bool) ([]*command.Output, error) {
 		}
 		if out.Collection {
 			out.Sha256 = filelist.Hash(r.lists[o.Name].Text())
+		}
+		if sizes := r.stayed[o.Name]; sizes != nil && !complete {
+			return nil, fmt.Errorf("%w: outputs of a job that did not complete cannot stay", command.ErrInvalid)
+		} else if sizes != nil {
+			out.Stay = &command.Stay{Digest: sizes.digest()}
 		}
 		if o.Main {
 			first = append(first, out)

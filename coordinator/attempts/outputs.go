@@ -31,7 +31,13 @@ func (s *Service) Offsets(ctx context.Context, a Attempt, r siteapi.OffsetReques
 			"%w: at most %d paths at once", command.ErrTooLarge, siteapi.MaxOffsetPaths,
 		)
 	}
-	if _, _, err := s.openAttempt(ctx, a); err != nil {
+	var err error
+	if isStayUpload(a.Epoch) {
+		_, err = s.wantedStay(ctx, a)
+	} else {
+		_, _, err = s.openAttempt(ctx, a)
+	}
+	if err != nil {
 		return siteapi.OffsetResponse{}, err
 	}
 	for _, path := range r.Paths {
@@ -89,6 +95,9 @@ func (s *Service) Seal(ctx context.Context, a Attempt, r siteapi.SealRequest) (s
 			"%w: at most %d files at once", command.ErrTooLarge, siteapi.MaxSealFiles,
 		)
 	}
+	if isStayUpload(a.Epoch) {
+		return s.sealStay(ctx, a, r)
+	}
 	if _, err := s.UploadLease(ctx, a.Site, a.Job, a.Epoch); errors.Is(err, uploads.ErrNoLease) {
 		return siteapi.SealResponse{}, command.ErrStale
 	} else if err != nil {
@@ -143,7 +152,7 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 	for _, f := range part.Files {
 		checks.Go(func() error { return s.checkSealed(a, f) })
 		body.Files = append(body.Files, &command.File{
-			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType,
+			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType, Stayed: f.Stays,
 		})
 	}
 	if err := checks.Wait(); err != nil {
@@ -157,7 +166,7 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 // checkSealed fails if the attempt has not sealed a file.
 func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	folder, isFolder := strings.CutSuffix(f.Path, "/")
-	if isFolder && f.SHA256 == "" && f.Size == 0 && uploads.CheckPath(folder) == nil {
+	if isFolder && f.SHA256 == "" && f.Size == 0 && !f.Stays && uploads.CheckPath(folder) == nil {
 		return nil
 	}
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {
@@ -165,6 +174,9 @@ func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	}
 	if err := uploads.CheckPath(f.Path); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
+	}
+	if f.Stays { // it is not read before the site has sent it
+		return nil
 	}
 	if f.Proof == "" { // an older agent
 		sealed, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, f.Path)

@@ -28,7 +28,10 @@ func (s *Service) Poll(ctx context.Context, site string, r siteapi.PollRequest) 
 		return nil, err
 	}
 	answer.SFTP = s.cfg.SFTP()
-	return answer, nil
+	if r.Wait == 0 {
+		answer.Stays, err = s.hasStays(site)
+	}
+	return answer, err
 }
 
 // sitePoll is a poll on its way to the leader. After a change of leader, it waits at the new one for the rest of its time.
@@ -122,7 +125,7 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 		case a.Cancelling:
 			answer.Cancel = append(answer.Cancel, ref)
 		case !isListed:
-			if lease := s.leaseFor(ctx, ref, r.WorkFolderID); lease != nil {
+			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {
 				answer.Leases = append(answer.Leases, *lease)
 			}
 		case s.overran(&a, info):
@@ -166,7 +169,7 @@ func (s *Service) abortOverrun(ctx context.Context, a *state.OpenAttempt) error 
 // leaseFor returns the lease of an attempt that the site does not list. An unconfirmed one is new to the site, or
 // its answer was lost. A confirmed one was forgotten, and the site must look for it (Adopt). The lease is nil if the
 // attempt had to be ended instead.
-func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFolder string) *siteapi.Lease {
+func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.AttemptRef, workFolder string) *siteapi.Lease {
 	unconfirmed := s.isUnconfirmed(ref)
 	lease, err := s.readLease(ref)
 	if err == nil && unconfirmed {
@@ -175,6 +178,9 @@ func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFold
 	var missing *MissingFile
 	switch {
 	case errors.Is(err, state.ErrNotFound): // the job was deleted just now
+		return nil
+	case errors.Is(err, errStayElsewhere):
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, err.Error(), false))
 		return nil
 	case errors.As(err, &missing) && unconfirmed:
 		s.warn("take back a lease", ref, errors.Join(err, s.takeBack(ctx, ref, missing.Error(), true)))
@@ -188,6 +194,9 @@ func (s *Service) leaseFor(ctx context.Context, ref siteapi.AttemptRef, workFold
 		return nil
 	case unconfirmed && lease.WorkFolderID != workFolder: // its files would be in the wrong folder
 		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it uses another work folder now", false))
+		return nil
+	case unconfirmed && !s.mayHaveCredentials(site, lease):
+		s.warn("take back a lease", ref, s.takeBack(ctx, ref, "it may not have a credential of the job", false))
 		return nil
 	}
 	lease.Adopt = !unconfirmed

@@ -51,7 +51,7 @@ type streak struct {
 var classes = []definition.Class{
 	definition.ClassUser, definition.ClassDefinition, definition.ClassSiteTransient, definition.ClassSiteConfig,
 	definition.ClassTransfer, definition.ClassPreempted, definition.ClassLost, definition.ClassQuota,
-	definition.ClassRunLimit, otherClass,
+	definition.ClassCredential, definition.ClassRunLimit, otherClass,
 }
 
 const otherClass = "other"

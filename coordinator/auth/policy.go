@@ -49,6 +49,8 @@ const (
 	Remove                         // Cluster: remove a user, a site or a definition for ever
 	Backup                         // Cluster: get the keys and all data
 	Import                         // Cluster: add the jobs and accounts of another system
+
+	ManageCredentials // User: list, store and remove the user's logins at archives
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -232,7 +234,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 			o.kind == clusterObject && user != nil && slices.ContainsFunc(user.Roles, isSiteAdminRole)
 	case ReadAudit:
 		return auditor || user != nil && o.kind == userObject && user.Name == o.name
-	case ManageTokens, SetWebhook:
+	case ManageTokens, SetWebhook, ManageCredentials:
 		return user != nil && user.Name == o.name
 	}
 	return false // ManageAccounts, RetractAny, PutJobFirst, StopDefinition, Remove, Backup, Import: only operators

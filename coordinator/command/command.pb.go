@@ -272,6 +272,64 @@ func (Input_Source) EnumDescriptor() ([]byte, []int) {
 	return file_coordinator_command_command_proto_rawDescGZIP(), []int{21, 0}
 }
 
+type ChangeStay_Change int32
+
+const (
+	ChangeStay_WANT   ChangeStay_Change = 0 // if the site is revoked, the result is lost instead
+	ChangeStay_ARRIVE ChangeStay_Change = 1 // some of its files are stored now
+	ChangeStay_SEND   ChangeStay_Change = 2 // all of them are
+	ChangeStay_LOSE   ChangeStay_Change = 3
+	ChangeStay_FIND   ChangeStay_Change = 4
+	ChangeStay_REMOVE ChangeStay_Change = 5
+)
+
+// Enum value maps for ChangeStay_Change.
+var (
+	ChangeStay_Change_name = map[int32]string{
+		0: "WANT",
+		1: "ARRIVE",
+		2: "SEND",
+		3: "LOSE",
+		4: "FIND",
+		5: "REMOVE",
+	}
+	ChangeStay_Change_value = map[string]int32{
+		"WANT":   0,
+		"ARRIVE": 1,
+		"SEND":   2,
+		"LOSE":   3,
+		"FIND":   4,
+		"REMOVE": 5,
+	}
+)
+
+func (x ChangeStay_Change) Enum() *ChangeStay_Change {
+	p := new(ChangeStay_Change)
+	*p = x
+	return p
+}
+
+func (x ChangeStay_Change) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeStay_Change) Descriptor() protoreflect.EnumDescriptor {
+	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+}
+
+func (ChangeStay_Change) Type() protoreflect.EnumType {
+	return &file_coordinator_command_command_proto_enumTypes[4]
+}
+
+func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeStay_Change.Descriptor instead.
+func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58, 0}
+}
+
 type SetAccess_Kind int32
 
 const (
@@ -302,11 +360,11 @@ func (x SetAccess_Kind) String() string {
 }
 
 func (SetAccess_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[4].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
 }
 
 func (SetAccess_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[4]
+	return &file_coordinator_command_command_proto_enumTypes[5]
 }
 
 func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
@@ -315,7 +373,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
 }
 
 type Value_Type int32
@@ -354,11 +412,11 @@ func (x Value_Type) String() string {
 }
 
 func (Value_Type) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[5].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
 }
 
 func (Value_Type) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[5]
+	return &file_coordinator_command_command_proto_enumTypes[6]
 }
 
 func (x Value_Type) Number() protoreflect.EnumNumber {
@@ -367,7 +425,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -409,11 +467,11 @@ func (x ImportOutcome_Kind) String() string {
 }
 
 func (ImportOutcome_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_coordinator_command_command_proto_enumTypes[6].Descriptor()
+	return file_coordinator_command_command_proto_enumTypes[7].Descriptor()
 }
 
 func (ImportOutcome_Kind) Type() protoreflect.EnumType {
-	return &file_coordinator_command_command_proto_enumTypes[6]
+	return &file_coordinator_command_command_proto_enumTypes[7]
 }
 
 func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
@@ -422,7 +480,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -480,6 +538,10 @@ type Command struct {
 	//	*Command_ForgetContent
 	//	*Command_ExpireRequests
 	//	*Command_HoldFolder
+	//	*Command_ChangeStay
+	//	*Command_BeginUpload
+	//	*Command_FinishUpload
+	//	*Command_RemoveUpload
 	//	*Command_Retract
 	//	*Command_MarkSeen
 	//	*Command_SaveUser
@@ -522,6 +584,8 @@ type Command struct {
 	//	*Command_StageImport
 	//	*Command_ImportUser
 	//	*Command_Remove
+	//	*Command_SaveCredential
+	//	*Command_DeleteCredential
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -941,6 +1005,42 @@ func (x *Command) GetHoldFolder() *HoldFolder {
 	return nil
 }
 
+func (x *Command) GetChangeStay() *ChangeStay {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ChangeStay); ok {
+			return x.ChangeStay
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetBeginUpload() *BeginUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_BeginUpload); ok {
+			return x.BeginUpload
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFinishUpload() *FinishUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FinishUpload); ok {
+			return x.FinishUpload
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRemoveUpload() *RemoveUpload {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RemoveUpload); ok {
+			return x.RemoveUpload
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRetract() *Retract {
 	if x != nil {
 		if x, ok := x.Body.(*Command_Retract); ok {
@@ -1319,6 +1419,24 @@ func (x *Command) GetRemove() *Remove {
 	return nil
 }
 
+func (x *Command) GetSaveCredential() *SaveCredential {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SaveCredential); ok {
+			return x.SaveCredential
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteCredential() *DeleteCredential {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteCredential); ok {
+			return x.DeleteCredential
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1473,6 +1591,22 @@ type Command_ExpireRequests struct {
 
 type Command_HoldFolder struct {
 	HoldFolder *HoldFolder `protobuf:"bytes,62,opt,name=hold_folder,json=holdFolder,proto3,oneof"` // from level 4
+}
+
+type Command_ChangeStay struct {
+	ChangeStay *ChangeStay `protobuf:"bytes,360,opt,name=change_stay,json=changeStay,proto3,oneof"` // from level 10
+}
+
+type Command_BeginUpload struct {
+	BeginUpload *BeginUpload `protobuf:"bytes,320,opt,name=begin_upload,json=beginUpload,proto3,oneof"` // these from level 10
+}
+
+type Command_FinishUpload struct {
+	FinishUpload *FinishUpload `protobuf:"bytes,321,opt,name=finish_upload,json=finishUpload,proto3,oneof"`
+}
+
+type Command_RemoveUpload struct {
+	RemoveUpload *RemoveUpload `protobuf:"bytes,322,opt,name=remove_upload,json=removeUpload,proto3,oneof"`
 }
 
 type Command_Retract struct {
@@ -1643,6 +1777,14 @@ type Command_Remove struct {
 	Remove *Remove `protobuf:"bytes,300,opt,name=remove,proto3,oneof"` // from level 9
 }
 
+type Command_SaveCredential struct {
+	SaveCredential *SaveCredential `protobuf:"bytes,340,opt,name=save_credential,json=saveCredential,proto3,oneof"` // these from level 10
+}
+
+type Command_DeleteCredential struct {
+	DeleteCredential *DeleteCredential `protobuf:"bytes,341,opt,name=delete_credential,json=deleteCredential,proto3,oneof"`
+}
+
 func (*Command_LeaderStarted) isCommand_Body() {}
 
 func (*Command_CreateCluster) isCommand_Body() {}
@@ -1718,6 +1860,14 @@ func (*Command_ForgetContent) isCommand_Body() {}
 func (*Command_ExpireRequests) isCommand_Body() {}
 
 func (*Command_HoldFolder) isCommand_Body() {}
+
+func (*Command_ChangeStay) isCommand_Body() {}
+
+func (*Command_BeginUpload) isCommand_Body() {}
+
+func (*Command_FinishUpload) isCommand_Body() {}
+
+func (*Command_RemoveUpload) isCommand_Body() {}
 
 func (*Command_Retract) isCommand_Body() {}
 
@@ -1802,6 +1952,10 @@ func (*Command_StageImport) isCommand_Body() {}
 func (*Command_ImportUser) isCommand_Body() {}
 
 func (*Command_Remove) isCommand_Body() {}
+
+func (*Command_SaveCredential) isCommand_Body() {}
+
+func (*Command_DeleteCredential) isCommand_Body() {}
 
 // Result is the result of applying a command. A repeated command has the same result.
 type Result struct {
@@ -3164,6 +3318,7 @@ type Input struct {
 	Folder        *Folder                `protobuf:"bytes,41,opt,name=folder,proto3" json:"folder,omitempty"`                            // sha256 is that of a list of files, and size their sum; from level 4
 	Named         bool                   `protobuf:"varint,42,opt,name=named,proto3" json:"named,omitempty"`                             // the code sees file_name, so another name is another request; from level 4
 	Gathering     *Gathering             `protobuf:"bytes,150,opt,name=gathering,proto3" json:"gathering,omitempty"`                     // the sweep from whose rows the files come; from level 6
+	Stayed        bool                   `protobuf:"varint,360,opt,name=stayed,proto3" json:"stayed,omitempty"`                          // some of its files were only at a site when it was given; from level 10
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"`       // of an imported file, in the system that it comes from; from level 8
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"` // that this system has recorded
 	FormerUrl     string                 `protobuf:"bytes,212,opt,name=former_url,json=formerUrl,proto3" json:"former_url,omitempty"`    // from which it has fetched the file
@@ -3297,6 +3452,13 @@ func (x *Input) GetGathering() *Gathering {
 		return x.Gathering
 	}
 	return nil
+}
+
+func (x *Input) GetStayed() bool {
+	if x != nil {
+		return x.Stayed
+	}
+	return false
 }
 
 func (x *Input) GetFormerId() string {
@@ -3876,6 +4038,229 @@ func (x *Retry) GetLost() string {
 	return ""
 }
 
+// Credential lets sites fetch inputs for a user from an archive that needs a login.
+type Credential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`                             // token, cookie, password, s3
+	Prefixes      []string               `protobuf:"bytes,3,rep,name=prefixes,proto3" json:"prefixes,omitempty"`                     // of the addresses that it is for; see siteapi.ParsePrefix
+	Sites         []string               `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`                           // that may get it
+	Endpoint      string                 `protobuf:"bytes,5,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                     // s3: address of the server; empty: Amazon S3
+	Region        string                 `protobuf:"bytes,6,opt,name=region,proto3" json:"region,omitempty"`                         // s3; may be empty
+	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0: not known
+	Secret        *Parameter             `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                         // an encrypted file with user, secret and session token
+	StoredUs      int64                  `protobuf:"varint,9,opt,name=stored_us,json=storedUs,proto3" json:"stored_us,omitempty"`    // when the secret was stored; the state sets it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Credential) Reset() {
+	*x = Credential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Credential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Credential) ProtoMessage() {}
+
+func (x *Credential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Credential.ProtoReflect.Descriptor instead.
+func (*Credential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Credential) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Credential) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Credential) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *Credential) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *Credential) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *Credential) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Credential) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *Credential) GetSecret() *Parameter {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+func (x *Credential) GetStoredUs() int64 {
+	if x != nil {
+		return x.StoredUs
+	}
+	return 0
+}
+
+// SaveCredential adds a credential to a user, or replaces the one with its name.
+type SaveCredential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Credential    *Credential            `protobuf:"bytes,2,opt,name=credential,proto3" json:"credential,omitempty"`
+	IfSha256      string                 `protobuf:"bytes,3,opt,name=if_sha256,json=ifSha256,proto3" json:"if_sha256,omitempty"` // only if the stored credential has this file, or the new one; otherwise CHANGED
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SaveCredential) Reset() {
+	*x = SaveCredential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SaveCredential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SaveCredential) ProtoMessage() {}
+
+func (x *SaveCredential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SaveCredential.ProtoReflect.Descriptor instead.
+func (*SaveCredential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *SaveCredential) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *SaveCredential) GetCredential() *Credential {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+func (x *SaveCredential) GetIfSha256() string {
+	if x != nil {
+		return x.IfSha256
+	}
+	return ""
+}
+
+// DeleteCredential removes a credential of a user.
+type DeleteCredential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteCredential) Reset() {
+	*x = DeleteCredential{}
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteCredential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteCredential) ProtoMessage() {}
+
+func (x *DeleteCredential) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteCredential.ProtoReflect.Descriptor instead.
+func (*DeleteCredential) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *DeleteCredential) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *DeleteCredential) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // SiteChoice says where a user wants a job to run. A name is that of a site or of a tag of sites.
 type SiteChoice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3887,7 +4272,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4284,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4297,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -3969,7 +4354,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4366,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4379,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateJob) GetId() string {
@@ -4215,7 +4600,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4612,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4625,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -4338,7 +4723,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4735,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4748,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RunJob) GetId() string {
@@ -4386,7 +4771,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4398,7 +4783,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4411,7 +4796,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AbortJob) GetId() string {
@@ -4445,7 +4830,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4842,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4855,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -4492,7 +4877,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4889,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4902,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -4546,7 +4931,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4943,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4956,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Purge) GetIds() []string {
@@ -4597,14 +4982,15 @@ type GrantLeases struct {
 	// The site has these attempts already: they began after the backup from which the state was restored. So they continue
 	// also if the site gets no new jobs.
 	Resume        bool    `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
-	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"` // of the site's policy; from level 9
+	Energy        *Energy `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                            // of the site's policy; from level 9
+	KeyExposed    bool    `protobuf:"varint,340,opt,name=key_exposed,json=keyExposed,proto3" json:"key_exposed,omitempty"` // the site reports that its jobs can get its key; from level 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +5002,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +5015,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -4667,6 +5053,13 @@ func (x *GrantLeases) GetEnergy() *Energy {
 	return nil
 }
 
+func (x *GrantLeases) GetKeyExposed() bool {
+	if x != nil {
+		return x.KeyExposed
+	}
+	return false
+}
+
 // Energy has the factors from which the energy of a site's jobs is estimated; see siteapi.Energy.
 type Energy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4680,7 +5073,7 @@ type Energy struct {
 
 func (x *Energy) Reset() {
 	*x = Energy{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +5085,7 @@ func (x *Energy) String() string {
 func (*Energy) ProtoMessage() {}
 
 func (x *Energy) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +5098,7 @@ func (x *Energy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Energy.ProtoReflect.Descriptor instead.
 func (*Energy) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Energy) GetWattsPerCore() float64 {
@@ -4745,7 +5138,7 @@ type CountStoredUse struct {
 
 func (x *CountStoredUse) Reset() {
 	*x = CountStoredUse{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +5150,7 @@ func (x *CountStoredUse) String() string {
 func (*CountStoredUse) ProtoMessage() {}
 
 func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +5163,7 @@ func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
 func (*CountStoredUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 // SetBudget gives a group a budget. It replaces a budget with the same site and period.
@@ -4788,7 +5181,7 @@ type SetBudget struct {
 
 func (x *SetBudget) Reset() {
 	*x = SetBudget{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4800,7 +5193,7 @@ func (x *SetBudget) String() string {
 func (*SetBudget) ProtoMessage() {}
 
 func (x *SetBudget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4813,7 +5206,7 @@ func (x *SetBudget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
 func (*SetBudget) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetBudget) GetGroup() string {
@@ -4869,7 +5262,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +5274,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +5287,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Lease) GetJob() string {
@@ -4926,7 +5319,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4938,7 +5331,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4951,7 +5344,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -5001,7 +5394,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5013,7 +5406,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5026,7 +5419,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -5063,7 +5456,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5468,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5481,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LogFile) GetName() string {
@@ -5136,7 +5529,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5541,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5554,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -5232,7 +5625,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5244,7 +5637,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5257,7 +5650,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -5292,7 +5685,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5697,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5710,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Software) GetName() string {
@@ -5346,7 +5739,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5751,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5764,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Config) GetName() string {
@@ -5423,7 +5816,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5435,7 +5828,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5448,7 +5841,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5598,7 +5991,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +6003,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +6016,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -5669,6 +6062,7 @@ type File struct {
 	Sha256        string                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	ContentType   string                 `protobuf:"bytes,5,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
+	Stayed        bool                   `protobuf:"varint,360,opt,name=stayed,proto3" json:"stayed,omitempty"`                    // only a site has it; from level 10
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // as in Input
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5677,7 +6071,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5689,7 +6083,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5702,7 +6096,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *File) GetOutput() string {
@@ -5740,6 +6134,13 @@ func (x *File) GetContentType() string {
 	return ""
 }
 
+func (x *File) GetStayed() bool {
+	if x != nil {
+		return x.Stayed
+	}
+	return false
+}
+
 func (x *File) GetFormerId() string {
 	if x != nil {
 		return x.FormerId
@@ -5768,7 +6169,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +6181,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +6194,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -5844,13 +6245,14 @@ type Output struct {
 	Folder        bool                   `protobuf:"varint,8,opt,name=folder,proto3" json:"folder,omitempty"`                      // the collection is one folder, whose base name is file_name; from level 4
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // single results: as in Input
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
+	Stay          *Stay                  `protobuf:"bytes,360,opt,name=stay,proto3" json:"stay,omitempty"` // if its site has kept it instead of sending it; from level 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5862,7 +6264,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5875,7 +6277,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Output) GetId() string {
@@ -5948,6 +6350,191 @@ func (x *Output) GetFormerHash() string {
 	return ""
 }
 
+func (x *Output) GetStay() *Stay {
+	if x != nil {
+		return x.Stay
+	}
+	return nil
+}
+
+// Stay is the state of a result that its site has kept. A Commit has the first two fields.
+type Stay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"` // of the hashes and sizes of its files, which the site must send
+	KeepSeconds   int64                  `protobuf:"varint,2,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
+	Site          string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	UntilUs       int64                  `protobuf:"varint,4,opt,name=until_us,json=untilUs,proto3" json:"until_us,omitempty"`
+	Upload        uint64                 `protobuf:"varint,5,opt,name=upload,proto3" json:"upload,omitempty"`   // the number that is used like an epoch when the site sends it
+	Wanted        bool                   `protobuf:"varint,6,opt,name=wanted,proto3" json:"wanted,omitempty"`   // the site is to send it
+	Sent          bool                   `protobuf:"varint,7,opt,name=sent,proto3" json:"sent,omitempty"`       // the coordinators have it; this never changes again
+	Lost          bool                   `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`       // the site does not find it
+	Removed       bool                   `protobuf:"varint,9,opt,name=removed,proto3" json:"removed,omitempty"` // the site may delete its copy; this never changes again
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stay) Reset() {
+	*x = Stay{}
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stay) ProtoMessage() {}
+
+func (x *Stay) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stay.ProtoReflect.Descriptor instead.
+func (*Stay) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *Stay) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *Stay) GetKeepSeconds() int64 {
+	if x != nil {
+		return x.KeepSeconds
+	}
+	return 0
+}
+
+func (x *Stay) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *Stay) GetUntilUs() int64 {
+	if x != nil {
+		return x.UntilUs
+	}
+	return 0
+}
+
+func (x *Stay) GetUpload() uint64 {
+	if x != nil {
+		return x.Upload
+	}
+	return 0
+}
+
+func (x *Stay) GetWanted() bool {
+	if x != nil {
+		return x.Wanted
+	}
+	return false
+}
+
+func (x *Stay) GetSent() bool {
+	if x != nil {
+		return x.Sent
+	}
+	return false
+}
+
+func (x *Stay) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *Stay) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+// ChangeStay changes a result that its site has kept. A change that is not possible any more is skipped.
+type ChangeStay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Output        string                 `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
+	Change        ChangeStay_Change      `protobuf:"varint,3,opt,name=change,proto3,enum=consort.command.v1.ChangeStay_Change" json:"change,omitempty"`
+	Files         []*File                `protobuf:"bytes,4,rep,name=files,proto3" json:"files,omitempty"` // ARRIVE: at most 300, with only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeStay) Reset() {
+	*x = ChangeStay{}
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeStay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeStay) ProtoMessage() {}
+
+func (x *ChangeStay) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
+func (*ChangeStay) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ChangeStay) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *ChangeStay) GetOutput() string {
+	if x != nil {
+		return x.Output
+	}
+	return ""
+}
+
+func (x *ChangeStay) GetChange() ChangeStay_Change {
+	if x != nil {
+		return x.Change
+	}
+	return ChangeStay_WANT
+}
+
+func (x *ChangeStay) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 // Commit makes the results visible and the job COMPLETED. It is accepted only for the current attempt of a job that has
 // not ended.
 type Commit struct {
@@ -5964,7 +6551,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5976,7 +6563,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5989,7 +6576,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Commit) GetJob() string {
@@ -6056,7 +6643,7 @@ type FailAttempt struct {
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6068,7 +6655,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6081,7 +6668,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -6168,7 +6755,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6767,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6780,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -6246,7 +6833,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6845,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6858,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -6330,7 +6917,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6929,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6942,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AddSite) GetName() string {
@@ -6398,7 +6985,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6997,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +7010,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -6457,7 +7044,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6469,7 +7056,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6482,7 +7069,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -6504,7 +7091,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6516,7 +7103,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6529,7 +7116,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -6564,7 +7151,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6576,7 +7163,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6589,7 +7176,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -6617,7 +7204,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +7216,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +7229,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -6670,7 +7257,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +7269,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +7282,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Announcement) GetText() string {
@@ -6724,7 +7311,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +7323,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +7336,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StartTests) GetSite() string {
@@ -6789,7 +7376,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +7388,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +7401,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EndTests) GetSite() string {
@@ -6876,7 +7463,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6888,7 +7475,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6901,7 +7488,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -6922,7 +7509,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7521,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7534,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -6975,7 +7562,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7574,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7587,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -7033,7 +7620,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7045,7 +7632,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7058,7 +7645,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Retract) GetEntity() string {
@@ -7099,7 +7686,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7111,7 +7698,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7124,7 +7711,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -7144,7 +7731,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7743,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7169,7 +7756,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Names) GetNames() []string {
@@ -7198,7 +7785,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7797,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7810,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SaveUser) GetName() string {
@@ -7308,7 +7895,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7320,7 +7907,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7333,7 +7920,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -7407,7 +7994,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7419,7 +8006,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7432,7 +8019,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -7498,7 +8085,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +8097,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +8110,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AddToken) GetId() string {
@@ -7615,7 +8202,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +8214,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +8227,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -7668,7 +8255,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +8267,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +8280,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -7723,7 +8310,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7735,7 +8322,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7748,7 +8335,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -7792,7 +8379,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7804,7 +8391,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7817,7 +8404,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -7859,7 +8446,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +8458,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +8471,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -7913,7 +8500,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7925,7 +8512,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7938,7 +8525,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -7975,7 +8562,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7987,7 +8574,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8000,7 +8587,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -8050,7 +8637,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8062,7 +8649,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8075,7 +8662,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StartSession) GetId() string {
@@ -8152,7 +8739,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8164,7 +8751,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8177,7 +8764,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -8205,7 +8792,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8217,7 +8804,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8230,7 +8817,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -8252,7 +8839,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8264,7 +8851,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8277,7 +8864,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -8312,7 +8899,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8911,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8924,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Notice) GetJob() string {
@@ -8367,7 +8954,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8966,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8979,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -8427,7 +9014,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +9026,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +9039,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -8483,7 +9070,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8495,7 +9082,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8508,7 +9095,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ShareJob) GetId() string {
@@ -8559,7 +9146,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +9158,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +9171,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AddLink) GetJob() string {
@@ -8626,7 +9213,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +9225,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +9238,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -8683,7 +9270,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8695,7 +9282,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8708,7 +9295,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -8757,7 +9344,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8769,7 +9356,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8782,7 +9369,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PutFirst) GetId() string {
@@ -8812,7 +9399,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +9411,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +9424,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Value) GetName() string {
@@ -8868,6 +9455,205 @@ func (x *Value) GetUnit() string {
 	return ""
 }
 
+// BeginUpload reserves the space of a file that a user sends in pieces. If the upload exists, it only expires later.
+type BeginUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // 32 hexadecimal digits
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"` // that keeps the bytes until all have arrived
+	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Metadata      string                 `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"` // the header Upload-Metadata of tus, at most 2 KiB
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginUpload) Reset() {
+	*x = BeginUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginUpload) ProtoMessage() {}
+
+func (x *BeginUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
+func (*BeginUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *BeginUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *BeginUpload) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *BeginUpload) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
+// FinishUpload says that all bytes of an upload have arrived, and that the file is safe.
+type FinishUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	CreatedUs     int64                  `protobuf:"varint,2,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"` // of the upload, because its id can be used again
+	File          *File                  `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`                             // only SHA-256 and size
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpload) Reset() {
+	*x = FinishUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpload) ProtoMessage() {}
+
+func (x *FinishUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
+func (*FinishUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *FinishUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *FinishUpload) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *FinishUpload) GetFile() *File {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+// RemoveUpload removes an upload, and frees its space.
+type RemoveUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	CreatedUs     int64                  `protobuf:"varint,2,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"` // of the upload
+	DueUs         int64                  `protobuf:"varint,3,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`             // only if it has expired at this time; 0: in any case
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveUpload) Reset() {
+	*x = RemoveUpload{}
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveUpload) ProtoMessage() {}
+
+func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
+func (*RemoveUpload) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *RemoveUpload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RemoveUpload) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *RemoveUpload) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 // HoldSweepFiles keeps files for rows that have no job yet. They count for the owner's limit. If the owner has no sweep
 // with this name, it creates one that is invisible until SaveSweep.
 type HoldSweepFiles struct {
@@ -8882,7 +9668,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8894,7 +9680,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8907,7 +9693,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -8963,7 +9749,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8975,7 +9761,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8988,7 +9774,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -9112,7 +9898,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9124,7 +9910,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9137,7 +9923,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -9199,7 +9985,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9211,7 +9997,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9224,7 +10010,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PassSweep) GetId() string {
@@ -9248,7 +10034,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9260,7 +10046,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9273,7 +10059,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ResetRows) GetId() string {
@@ -9316,7 +10102,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9328,7 +10114,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9341,7 +10127,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StartRows) GetId() string {
@@ -9377,7 +10163,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +10175,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +10188,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -9437,7 +10223,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +10235,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +10248,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -9506,7 +10292,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +10304,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +10317,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -9650,7 +10436,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9662,7 +10448,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9675,7 +10461,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -9704,7 +10490,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9716,7 +10502,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9729,7 +10515,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StageImport) GetJob() string {
@@ -9765,7 +10551,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9777,7 +10563,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9790,7 +10576,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -9828,7 +10614,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9840,7 +10626,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9853,7 +10639,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ImportUser) GetName() string {
@@ -9897,7 +10683,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9909,7 +10695,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9922,7 +10708,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *FormerUser) GetName() string {
@@ -9964,7 +10750,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9976,7 +10762,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9989,7 +10775,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -10024,7 +10810,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10822,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10835,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -10077,7 +10863,7 @@ var File_coordinator_command_command_proto protoreflect.FileDescriptor
 
 const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
-	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\x8a,\n" +
+	"!coordinator/command/command.proto\x12\x12consort.command.v1\"\xcf/\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1f\n" +
@@ -10135,7 +10921,12 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x0eforget_content\x18< \x01(\v2!.consort.command.v1.ForgetContentH\x00R\rforgetContent\x12M\n" +
 	"\x0fexpire_requests\x18= \x01(\v2\".consort.command.v1.ExpireRequestsH\x00R\x0eexpireRequests\x12A\n" +
 	"\vhold_folder\x18> \x01(\v2\x1e.consort.command.v1.HoldFolderH\x00R\n" +
-	"holdFolder\x127\n" +
+	"holdFolder\x12B\n" +
+	"\vchange_stay\x18\xe8\x02 \x01(\v2\x1e.consort.command.v1.ChangeStayH\x00R\n" +
+	"changeStay\x12E\n" +
+	"\fbegin_upload\x18\xc0\x02 \x01(\v2\x1f.consort.command.v1.BeginUploadH\x00R\vbeginUpload\x12H\n" +
+	"\rfinish_upload\x18\xc1\x02 \x01(\v2 .consort.command.v1.FinishUploadH\x00R\ffinishUpload\x12H\n" +
+	"\rremove_upload\x18\xc2\x02 \x01(\v2 .consort.command.v1.RemoveUploadH\x00R\fremoveUpload\x127\n" +
 	"\aretract\x18F \x01(\v2\x1b.consort.command.v1.RetractH\x00R\aretract\x12;\n" +
 	"\tmark_seen\x18P \x01(\v2\x1c.consort.command.v1.MarkSeenH\x00R\bmarkSeen\x12;\n" +
 	"\tsave_user\x18d \x01(\v2\x1c.consort.command.v1.SaveUserH\x00R\bsaveUser\x12J\n" +
@@ -10195,7 +10986,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\fstage_import\x18\xd3\x01 \x01(\v2\x1f.consort.command.v1.StageImportH\x00R\vstageImport\x12B\n" +
 	"\vimport_user\x18\xd4\x01 \x01(\v2\x1e.consort.command.v1.ImportUserH\x00R\n" +
 	"importUser\x125\n" +
-	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06removeB\x06\n" +
+	"\x06remove\x18\xac\x02 \x01(\v2\x1a.consort.command.v1.RemoveH\x00R\x06remove\x12N\n" +
+	"\x0fsave_credential\x18\xd4\x02 \x01(\v2\".consort.command.v1.SaveCredentialH\x00R\x0esaveCredential\x12T\n" +
+	"\x11delete_credential\x18\xd5\x02 \x01(\v2$.consort.command.v1.DeleteCredentialH\x00R\x10deleteCredentialB\x06\n" +
 	"\x04bodyJ\x04\b(\x10)\"\xd9\x04\n" +
 	"\x06Result\x123\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x1f.consort.command.v1.Result.CodeR\x04code\x12\x18\n" +
@@ -10337,7 +11130,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
 	"\x06secret\x18\x03 \x01(\bR\x06secret\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\tR\x06sha256\x12\x12\n" +
-	"\x04size\x18\x05 \x01(\x03R\x04size\"\xfd\x04\n" +
+	"\x04size\x18\x05 \x01(\x03R\x04size\"\x96\x05\n" +
 	"\x05Input\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\x06source\x18\x02 \x01(\x0e2 .consort.command.v1.Input.SourceR\x06source\x12\x1b\n" +
@@ -10354,7 +11147,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\binput_of\x18( \x01(\tR\ainputOf\x122\n" +
 	"\x06folder\x18) \x01(\v2\x1a.consort.command.v1.FolderR\x06folder\x12\x14\n" +
 	"\x05named\x18* \x01(\bR\x05named\x12<\n" +
-	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\x12\x1c\n" +
+	"\tgathering\x18\x96\x01 \x01(\v2\x1d.consort.command.v1.GatheringR\tgathering\x12\x17\n" +
+	"\x06stayed\x18\xe8\x02 \x01(\bR\x06stayed\x12\x1c\n" +
 	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
 	"formerHash\x12\x1e\n" +
@@ -10415,7 +11209,28 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05Retry\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x05R\x03max\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\tR\x04lost\">\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"\x8d\x02\n" +
+	"\n" +
+	"Credential\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1a\n" +
+	"\bprefixes\x18\x03 \x03(\tR\bprefixes\x12\x14\n" +
+	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x1a\n" +
+	"\bendpoint\x18\x05 \x01(\tR\bendpoint\x12\x16\n" +
+	"\x06region\x18\x06 \x01(\tR\x06region\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\a \x01(\x03R\texpiresUs\x125\n" +
+	"\x06secret\x18\b \x01(\v2\x1d.consort.command.v1.ParameterR\x06secret\x12\x1b\n" +
+	"\tstored_us\x18\t \x01(\x03R\bstoredUs\"\x81\x01\n" +
+	"\x0eSaveCredential\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12>\n" +
+	"\n" +
+	"credential\x18\x02 \x01(\v2\x1e.consort.command.v1.CredentialR\n" +
+	"credential\x12\x1b\n" +
+	"\tif_sha256\x18\x03 \x01(\tR\bifSha256\":\n" +
+	"\x10DeleteCredential\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\">\n" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
@@ -10490,13 +11305,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06due_us\x18\x02 \x01(\x03R\x05dueUs\"/\n" +
 	"\x05Purge\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xc7\x01\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\"\xe9\x01\n" +
 	"\vGrantLeases\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12$\n" +
 	"\x0ework_folder_id\x18\x02 \x01(\tR\fworkFolderId\x121\n" +
 	"\x06leases\x18\x03 \x03(\v2\x19.consort.command.v1.LeaseR\x06leases\x12\x16\n" +
 	"\x06resume\x18\x04 \x01(\bR\x06resume\x123\n" +
-	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\"\x88\x01\n" +
+	"\x06energy\x18\xf0\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12 \n" +
+	"\vkey_exposed\x18\xd4\x02 \x01(\bR\n" +
+	"keyExposed\"\x88\x01\n" +
 	"\x06Energy\x12$\n" +
 	"\x0ewatts_per_core\x18\x01 \x01(\x01R\fwattsPerCore\x12\"\n" +
 	"\rwatts_per_gpu\x18\x02 \x01(\x01R\vwattsPerGpu\x12\x10\n" +
@@ -10579,13 +11396,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12/\n" +
-	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xc1\x01\n" +
+	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xda\x01\n" +
 	"\x04File\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\tR\x06sha256\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12!\n" +
-	"\fcontent_type\x18\x05 \x01(\tR\vcontentType\x12\x1c\n" +
+	"\fcontent_type\x18\x05 \x01(\tR\vcontentType\x12\x17\n" +
+	"\x06stayed\x18\xe8\x02 \x01(\bR\x06stayed\x12\x1c\n" +
 	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
 	"formerHash\"\x8f\x01\n" +
@@ -10594,7 +11412,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x05R\x04part\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x92\x02\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xc1\x02\n" +
 	"\x06Output\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -10608,7 +11426,33 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06folder\x18\b \x01(\bR\x06folder\x12\x1c\n" +
 	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
-	"formerHash\"\xe9\x01\n" +
+	"formerHash\x12-\n" +
+	"\x04stay\x18\xe8\x02 \x01(\v2\x18.consort.command.v1.StayR\x04stay\"\xe2\x01\n" +
+	"\x04Stay\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\tR\x06digest\x12!\n" +
+	"\fkeep_seconds\x18\x02 \x01(\x03R\vkeepSeconds\x12\x12\n" +
+	"\x04site\x18\x03 \x01(\tR\x04site\x12\x19\n" +
+	"\buntil_us\x18\x04 \x01(\x03R\auntilUs\x12\x16\n" +
+	"\x06upload\x18\x05 \x01(\x04R\x06upload\x12\x16\n" +
+	"\x06wanted\x18\x06 \x01(\bR\x06wanted\x12\x12\n" +
+	"\x04sent\x18\a \x01(\bR\x04sent\x12\x12\n" +
+	"\x04lost\x18\b \x01(\bR\x04lost\x12\x18\n" +
+	"\aremoved\x18\t \x01(\bR\aremoved\"\xef\x01\n" +
+	"\n" +
+	"ChangeStay\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06output\x18\x02 \x01(\tR\x06output\x12=\n" +
+	"\x06change\x18\x03 \x01(\x0e2%.consort.command.v1.ChangeStay.ChangeR\x06change\x12.\n" +
+	"\x05files\x18\x04 \x03(\v2\x18.consort.command.v1.FileR\x05files\"H\n" +
+	"\x06Change\x12\b\n" +
+	"\x04WANT\x10\x00\x12\n" +
+	"\n" +
+	"\x06ARRIVE\x10\x01\x12\b\n" +
+	"\x04SEND\x10\x02\x12\b\n" +
+	"\x04LOSE\x10\x03\x12\b\n" +
+	"\x04FIND\x10\x04\x12\n" +
+	"\n" +
+	"\x06REMOVE\x10\x05\"\xe9\x01\n" +
 	"\x06Commit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -10862,7 +11706,23 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05WHOLE\x10\x01\x12\n" +
 	"\n" +
 	"\x06NUMBER\x10\x02\x12\v\n" +
-	"\aBOOLEAN\x10\x03\"z\n" +
+	"\aBOOLEAN\x10\x03\"w\n" +
+	"\vBeginUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1a\n" +
+	"\bmetadata\x18\x05 \x01(\tR\bmetadata\"k\n" +
+	"\fFinishUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x02 \x01(\x03R\tcreatedUs\x12,\n" +
+	"\x04file\x18\x03 \x01(\v2\x18.consort.command.v1.FileR\x04file\"T\n" +
+	"\fRemoveUpload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\x02 \x01(\x03R\tcreatedUs\x12\x15\n" +
+	"\x06due_us\x18\x03 \x01(\x03R\x05dueUs\"z\n" +
 	"\x0eHoldSweepFiles\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -10991,284 +11851,305 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 	return file_coordinator_command_command_proto_rawDescData
 }
 
-var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 113)
+var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 121)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
 	(SetDefinitionStatus_Status)(0), // 2: consort.command.v1.SetDefinitionStatus.Status
 	(Input_Source)(0),               // 3: consort.command.v1.Input.Source
-	(SetAccess_Kind)(0),             // 4: consort.command.v1.SetAccess.Kind
-	(Value_Type)(0),                 // 5: consort.command.v1.Value.Type
-	(ImportOutcome_Kind)(0),         // 6: consort.command.v1.ImportOutcome.Kind
-	(*Command)(nil),                 // 7: consort.command.v1.Command
-	(*Result)(nil),                  // 8: consort.command.v1.Result
-	(*LeaderStarted)(nil),           // 9: consort.command.v1.LeaderStarted
-	(*CreateCluster)(nil),           // 10: consort.command.v1.CreateCluster
-	(*FeatureLevel)(nil),            // 11: consort.command.v1.FeatureLevel
-	(*InviteNode)(nil),              // 12: consort.command.v1.InviteNode
-	(*AdmitNode)(nil),               // 13: consort.command.v1.AdmitNode
-	(*Node)(nil),                    // 14: consort.command.v1.Node
-	(*RemoveNode)(nil),              // 15: consort.command.v1.RemoveNode
-	(*MarkState)(nil),               // 16: consort.command.v1.MarkState
-	(*RecordBackup)(nil),            // 17: consort.command.v1.RecordBackup
-	(*Remove)(nil),                  // 18: consort.command.v1.Remove
-	(*Comparison)(nil),              // 19: consort.command.v1.Comparison
-	(*BundleFile)(nil),              // 20: consort.command.v1.BundleFile
-	(*PublishDefinition)(nil),       // 21: consort.command.v1.PublishDefinition
-	(*SetDefinitionStatus)(nil),     // 22: consort.command.v1.SetDefinitionStatus
-	(*DeleteDraft)(nil),             // 23: consort.command.v1.DeleteDraft
-	(*FreeAlias)(nil),               // 24: consort.command.v1.FreeAlias
-	(*GrantSites)(nil),              // 25: consort.command.v1.GrantSites
-	(*Migrate)(nil),                 // 26: consort.command.v1.Migrate
-	(*Parameter)(nil),               // 27: consort.command.v1.Parameter
-	(*Input)(nil),                   // 28: consort.command.v1.Input
-	(*Gathering)(nil),               // 29: consort.command.v1.Gathering
-	(*ResolveJob)(nil),              // 30: consort.command.v1.ResolveJob
-	(*GatherRows)(nil),              // 31: consort.command.v1.GatherRows
-	(*Folder)(nil),                  // 32: consort.command.v1.Folder
-	(*HoldFolder)(nil),              // 33: consort.command.v1.HoldFolder
-	(*Resources)(nil),               // 34: consort.command.v1.Resources
-	(*Retry)(nil),                   // 35: consort.command.v1.Retry
-	(*SiteChoice)(nil),              // 36: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 37: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 38: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 39: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 40: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 41: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 42: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 43: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 44: consort.command.v1.GrantLeases
-	(*Energy)(nil),                  // 45: consort.command.v1.Energy
-	(*CountStoredUse)(nil),          // 46: consort.command.v1.CountStoredUse
-	(*SetBudget)(nil),               // 47: consort.command.v1.SetBudget
-	(*Lease)(nil),                   // 48: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 49: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 50: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 51: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 52: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 53: consort.command.v1.Fragment
-	(*Software)(nil),                // 54: consort.command.v1.Software
-	(*Config)(nil),                  // 55: consort.command.v1.Config
-	(*Facts)(nil),                   // 56: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 57: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 58: consort.command.v1.File
-	(*StageManifest)(nil),           // 59: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 60: consort.command.v1.Output
-	(*Commit)(nil),                  // 61: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 62: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 63: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 64: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 65: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 66: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 67: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                // 68: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),            // 69: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),          // 70: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),            // 71: consort.command.v1.Announcement
-	(*StartTests)(nil),              // 72: consort.command.v1.StartTests
-	(*EndTests)(nil),                // 73: consort.command.v1.EndTests
-	(*RequestTests)(nil),            // 74: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),           // 75: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 76: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 77: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 78: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 79: consort.command.v1.Names
-	(*SaveUser)(nil),                // 80: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 81: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 82: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 83: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 84: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 85: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 86: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 87: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 88: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 89: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 90: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 91: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 92: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 93: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 94: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 95: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 96: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 97: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 98: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 99: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 100: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 101: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 102: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 103: consort.command.v1.Value
-	(*HoldSweepFiles)(nil),          // 104: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 105: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 106: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 107: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 108: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 109: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 110: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 111: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 112: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 113: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 114: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 115: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 116: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 117: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 118: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 119: consort.command.v1.RowOfSweep.Source
+	(ChangeStay_Change)(0),          // 4: consort.command.v1.ChangeStay.Change
+	(SetAccess_Kind)(0),             // 5: consort.command.v1.SetAccess.Kind
+	(Value_Type)(0),                 // 6: consort.command.v1.Value.Type
+	(ImportOutcome_Kind)(0),         // 7: consort.command.v1.ImportOutcome.Kind
+	(*Command)(nil),                 // 8: consort.command.v1.Command
+	(*Result)(nil),                  // 9: consort.command.v1.Result
+	(*LeaderStarted)(nil),           // 10: consort.command.v1.LeaderStarted
+	(*CreateCluster)(nil),           // 11: consort.command.v1.CreateCluster
+	(*FeatureLevel)(nil),            // 12: consort.command.v1.FeatureLevel
+	(*InviteNode)(nil),              // 13: consort.command.v1.InviteNode
+	(*AdmitNode)(nil),               // 14: consort.command.v1.AdmitNode
+	(*Node)(nil),                    // 15: consort.command.v1.Node
+	(*RemoveNode)(nil),              // 16: consort.command.v1.RemoveNode
+	(*MarkState)(nil),               // 17: consort.command.v1.MarkState
+	(*RecordBackup)(nil),            // 18: consort.command.v1.RecordBackup
+	(*Remove)(nil),                  // 19: consort.command.v1.Remove
+	(*Comparison)(nil),              // 20: consort.command.v1.Comparison
+	(*BundleFile)(nil),              // 21: consort.command.v1.BundleFile
+	(*PublishDefinition)(nil),       // 22: consort.command.v1.PublishDefinition
+	(*SetDefinitionStatus)(nil),     // 23: consort.command.v1.SetDefinitionStatus
+	(*DeleteDraft)(nil),             // 24: consort.command.v1.DeleteDraft
+	(*FreeAlias)(nil),               // 25: consort.command.v1.FreeAlias
+	(*GrantSites)(nil),              // 26: consort.command.v1.GrantSites
+	(*Migrate)(nil),                 // 27: consort.command.v1.Migrate
+	(*Parameter)(nil),               // 28: consort.command.v1.Parameter
+	(*Input)(nil),                   // 29: consort.command.v1.Input
+	(*Gathering)(nil),               // 30: consort.command.v1.Gathering
+	(*ResolveJob)(nil),              // 31: consort.command.v1.ResolveJob
+	(*GatherRows)(nil),              // 32: consort.command.v1.GatherRows
+	(*Folder)(nil),                  // 33: consort.command.v1.Folder
+	(*HoldFolder)(nil),              // 34: consort.command.v1.HoldFolder
+	(*Resources)(nil),               // 35: consort.command.v1.Resources
+	(*Retry)(nil),                   // 36: consort.command.v1.Retry
+	(*Credential)(nil),              // 37: consort.command.v1.Credential
+	(*SaveCredential)(nil),          // 38: consort.command.v1.SaveCredential
+	(*DeleteCredential)(nil),        // 39: consort.command.v1.DeleteCredential
+	(*SiteChoice)(nil),              // 40: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 41: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 42: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 43: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 44: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 45: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 46: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 47: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 48: consort.command.v1.GrantLeases
+	(*Energy)(nil),                  // 49: consort.command.v1.Energy
+	(*CountStoredUse)(nil),          // 50: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),               // 51: consort.command.v1.SetBudget
+	(*Lease)(nil),                   // 52: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 53: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 54: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 55: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 56: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 57: consort.command.v1.Fragment
+	(*Software)(nil),                // 58: consort.command.v1.Software
+	(*Config)(nil),                  // 59: consort.command.v1.Config
+	(*Facts)(nil),                   // 60: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 61: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 62: consort.command.v1.File
+	(*StageManifest)(nil),           // 63: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 64: consort.command.v1.Output
+	(*Stay)(nil),                    // 65: consort.command.v1.Stay
+	(*ChangeStay)(nil),              // 66: consort.command.v1.ChangeStay
+	(*Commit)(nil),                  // 67: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 68: consort.command.v1.FailAttempt
+	(*Manifest)(nil),                // 69: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 70: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 71: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 72: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 73: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                // 74: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 75: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 76: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 77: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 78: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 79: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 80: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 81: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 82: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 83: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 84: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 85: consort.command.v1.Names
+	(*SaveUser)(nil),                // 86: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 87: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 88: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 89: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 90: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 91: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 92: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 93: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 94: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 95: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 96: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 97: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 98: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 99: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 100: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 101: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 102: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 103: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 104: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 105: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 106: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 107: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 108: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 109: consort.command.v1.Value
+	(*BeginUpload)(nil),             // 110: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),            // 111: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),            // 112: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),          // 113: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 114: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 115: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 116: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 117: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 118: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 119: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 120: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 121: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 122: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 123: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 124: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 125: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 126: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 127: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 128: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
-	9,   // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
-	10,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
-	12,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
-	13,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
-	14,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
-	15,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
-	11,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
-	16,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
-	19,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
-	17,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
-	21,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
-	22,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	37,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	38,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	39,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	40,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	41,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	42,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	43,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	44,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	57,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	59,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	61,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	62,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	64,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	49,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	65,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	66,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	67,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	69,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	70,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	71,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	72,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	73,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	74,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	75,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	76,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
-	33,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	77,  // 38: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	78,  // 39: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	80,  // 40: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	81,  // 41: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	82,  // 42: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	83,  // 43: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	85,  // 44: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	86,  // 45: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	90,  // 46: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	91,  // 47: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	92,  // 48: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	89,  // 49: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	98,  // 50: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	99,  // 51: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	100, // 52: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	87,  // 53: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	88,  // 54: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	93,  // 55: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	94,  // 56: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	96,  // 57: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	97,  // 58: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	101, // 59: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	102, // 60: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
-	26,  // 61: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
-	23,  // 62: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
-	24,  // 63: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
-	25,  // 64: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
-	30,  // 65: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
-	31,  // 66: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	104, // 67: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	105, // 68: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	106, // 69: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	107, // 70: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	108, // 71: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	109, // 72: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	46,  // 73: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	47,  // 74: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	84,  // 75: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	111, // 76: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	114, // 77: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	116, // 78: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
-	18,  // 79: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	0,   // 80: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	115, // 81: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
-	11,  // 82: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
-	1,   // 83: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
-	20,  // 84: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
-	27,  // 85: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
-	2,   // 86: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	3,   // 87: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
-	32,  // 88: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
-	29,  // 89: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
-	28,  // 90: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
-	28,  // 91: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	58,  // 92: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
-	27,  // 93: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
-	28,  // 94: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
-	34,  // 95: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	35,  // 96: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	36,  // 97: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	110, // 98: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
-	27,  // 99: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
-	28,  // 100: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
-	34,  // 101: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 102: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	48,  // 103: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	45,  // 104: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	50,  // 105: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	51,  // 106: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	52,  // 107: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	54,  // 108: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	55,  // 109: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	56,  // 110: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 111: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	63,  // 112: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	56,  // 113: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	53,  // 114: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	56,  // 115: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 116: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 117: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	60,  // 118: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	103, // 119: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	56,  // 120: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	53,  // 121: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	63,  // 122: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	68,  // 123: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	37,  // 124: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	79,  // 125: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	79,  // 126: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	4,   // 127: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	95,  // 128: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	4,   // 129: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	5,   // 130: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	58,  // 131: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	58,  // 132: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	27,  // 133: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	98,  // 134: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	118, // 135: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	37,  // 136: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	119, // 137: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	112, // 138: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	37,  // 139: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	51,  // 140: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	60,  // 141: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	113, // 142: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	58,  // 143: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	113, // 144: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	6,   // 145: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	117, // 146: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	83,  // 147: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	148, // [148:148] is the sub-list for method output_type
-	148, // [148:148] is the sub-list for method input_type
-	148, // [148:148] is the sub-list for extension type_name
-	148, // [148:148] is the sub-list for extension extendee
-	0,   // [0:148] is the sub-list for field type_name
+	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
+	11,  // 1: consort.command.v1.Command.create_cluster:type_name -> consort.command.v1.CreateCluster
+	13,  // 2: consort.command.v1.Command.invite_node:type_name -> consort.command.v1.InviteNode
+	14,  // 3: consort.command.v1.Command.admit_node:type_name -> consort.command.v1.AdmitNode
+	15,  // 4: consort.command.v1.Command.save_node:type_name -> consort.command.v1.Node
+	16,  // 5: consort.command.v1.Command.remove_node:type_name -> consort.command.v1.RemoveNode
+	12,  // 6: consort.command.v1.Command.raise_level:type_name -> consort.command.v1.FeatureLevel
+	17,  // 7: consort.command.v1.Command.mark_state:type_name -> consort.command.v1.MarkState
+	20,  // 8: consort.command.v1.Command.record_comparison:type_name -> consort.command.v1.Comparison
+	18,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
+	22,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
+	23,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
+	41,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	42,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	43,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	44,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	45,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	46,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	47,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	48,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	61,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	63,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	67,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	68,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	70,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	53,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	71,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	72,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	73,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	75,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	76,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	77,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	78,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	79,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	80,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	81,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	82,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
+	66,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	110, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	111, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	112, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	83,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	84,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	86,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	87,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	88,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	89,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	91,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	92,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	96,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	97,  // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	98,  // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	95,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	104, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	105, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	106, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	93,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	94,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	99,  // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	100, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	102, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	103, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	107, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	108, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
+	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
+	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
+	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
+	31,  // 69: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
+	32,  // 70: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
+	113, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	114, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	115, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	116, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	117, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	118, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	50,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	51,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	90,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	120, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	123, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	125, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	19,  // 83: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
+	38,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	39,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	0,   // 86: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
+	124, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	12,  // 88: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
+	1,   // 89: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
+	21,  // 90: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
+	28,  // 91: consort.command.v1.PublishDefinition.defaults:type_name -> consort.command.v1.Parameter
+	2,   // 92: consort.command.v1.SetDefinitionStatus.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	3,   // 93: consort.command.v1.Input.source:type_name -> consort.command.v1.Input.Source
+	33,  // 94: consort.command.v1.Input.folder:type_name -> consort.command.v1.Folder
+	30,  // 95: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
+	29,  // 96: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
+	29,  // 97: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
+	62,  // 98: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	28,  // 99: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
+	37,  // 100: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	28,  // 101: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
+	29,  // 102: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
+	35,  // 103: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
+	36,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	40,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	119, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	28,  // 107: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
+	29,  // 108: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
+	35,  // 109: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
+	40,  // 110: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	52,  // 111: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	49,  // 112: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	54,  // 113: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	55,  // 114: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	56,  // 115: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	58,  // 116: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	59,  // 117: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	60,  // 118: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	62,  // 119: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	65,  // 120: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	4,   // 121: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
+	62,  // 122: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	69,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	60,  // 124: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	57,  // 125: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	60,  // 126: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	57,  // 127: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	69,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	64,  // 129: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	109, // 130: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	60,  // 131: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	57,  // 132: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	69,  // 133: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	74,  // 134: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	41,  // 135: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	85,  // 136: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	85,  // 137: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 138: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	101, // 139: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 140: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 141: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	62,  // 142: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	62,  // 143: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	62,  // 144: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 145: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	104, // 146: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	127, // 147: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	41,  // 148: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	128, // 149: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	121, // 150: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	41,  // 151: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	55,  // 152: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	64,  // 153: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	122, // 154: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	62,  // 155: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	122, // 156: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 157: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	126, // 158: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	89,  // 159: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	160, // [160:160] is the sub-list for method output_type
+	160, // [160:160] is the sub-list for method input_type
+	160, // [160:160] is the sub-list for extension type_name
+	160, // [160:160] is the sub-list for extension extendee
+	0,   // [0:160] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -11315,6 +12196,10 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_ForgetContent)(nil),
 		(*Command_ExpireRequests)(nil),
 		(*Command_HoldFolder)(nil),
+		(*Command_ChangeStay)(nil),
+		(*Command_BeginUpload)(nil),
+		(*Command_FinishUpload)(nil),
+		(*Command_RemoveUpload)(nil),
 		(*Command_Retract)(nil),
 		(*Command_MarkSeen)(nil),
 		(*Command_SaveUser)(nil),
@@ -11357,20 +12242,22 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_StageImport)(nil),
 		(*Command_ImportUser)(nil),
 		(*Command_Remove)(nil),
+		(*Command_SaveCredential)(nil),
+		(*Command_DeleteCredential)(nil),
 	}
-	file_coordinator_command_command_proto_msgTypes[31].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[49].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[73].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[75].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[98].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[99].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[78].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[80].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[106].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[107].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   113,
+			NumEnums:      8,
+			NumMessages:   121,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -22,11 +22,14 @@ func (c *Command) StoredFiles() (files []StoredFile) {
 	files = addInputs(files, c.GetUpdateJob().GetSetInputs())
 	files = addFiles(files, c.GetUpdateJob().GetSetParameters())
 	files = addInputs(files, c.GetResolveJob().GetInputs())
-	files = addFiles(files, c.GetStageManifest().GetFiles())
-	files = addFiles(files, c.GetHoldFolder().GetFiles())
+	files = addFiles(files, withoutStayed(c.GetStageManifest().GetFiles()))
+	files = addFiles(files, []*File{c.GetFinishUpload().GetFile()})
+	files = addFiles(files, withoutStayed(c.GetHoldFolder().GetFiles()))
+	files = addFiles(files, c.GetChangeStay().GetFiles())
 	files = addFiles(files, c.GetHoldSweepFiles().GetFiles())
 	files = addFiles(files, []*File{c.GetSaveSweep().GetPlan()})
 	files = addFiles(files, c.GetSaveSweep().GetSecrets())
+	files = addFiles(files, []*Parameter{c.GetSaveCredential().GetCredential().GetSecret()})
 	for _, job := range slices.Concat(c.GetStartRows().GetJobs(), c.GetStartTests().GetJobs()) {
 		files = addFiles(addInputs(files, job.Inputs), job.Parameters)
 	}
@@ -65,7 +68,9 @@ func (in *Input) Awaits() string {
 
 func addInputs(files []StoredFile, inputs []*Input) []StoredFile {
 	for _, in := range inputs {
-		files = addFiles(files, []*File{{Sha256: in.GetSha256(), Size: in.StoredSize()}})
+		if !in.HasStayedFile() {
+			files = addFiles(files, []*File{{Sha256: in.GetSha256(), Size: in.StoredSize()}})
+		}
 	}
 	return files
 }

@@ -30,13 +30,21 @@ const (
 	LevelImports = 8
 	// LevelOperations adds what operators of a federation plan and measure; docs/reference/feature-levels.md has the list.
 	LevelOperations = 9
+	// LevelData adds uploads that can be resumed, credentials for archives, and results that stay at their site.
+	LevelData = 10
 
-	newestLevel = LevelOperations
+	newestLevel = LevelData
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesStays():
+		return LevelData
+	case c.GetBeginUpload() != nil, c.GetFinishUpload() != nil, c.GetRemoveUpload() != nil:
+		return LevelData
+	case c.usesCredentials():
+		return LevelData
 	case c.usesBackups(), c.GetRemove() != nil, c.GetSetAlerts() != nil, c.usesSums(), c.usesSitePlans():
 		return LevelOperations
 	case c.usesImports(), c.GetCreateJob().GetIgnoredFields() != "":

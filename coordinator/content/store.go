@@ -6,6 +6,7 @@
 //
 //	<dir>/sha256/ab/<64 hex digits>    stored files, read only
 //	<dir>/checksums/<64 hex digits>    Checksums of the large ones
+//	<dir>/partial/<name>/              files that arrive in pieces; see Partial
 //	<dir>/tmp/                         files that are being written; Open removes them
 package content
 

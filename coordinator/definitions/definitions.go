@@ -60,6 +60,8 @@ type Service struct {
 	files Files
 	guard *auth.Guard
 
+	schemas sync.Map // *inputschema.Schema by *definition.Input
+
 	mu           sync.Mutex
 	parsed       map[string]*definition.Definition // by name@version
 	cache        map[string]*Published             // results of Get, by its argument
@@ -94,6 +96,9 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	if err := s.checkLevel(ctx, c, d); err != nil {
 		return err
 	}
+	if err := checkSchemas(bundle); err != nil {
+		return err
+	}
 	for _, f := range bundle.Files {
 		if err := s.store(ctx, f); err != nil {
 			return fmt.Errorf("store %s of %s: %w", f.Path, d.Name, err)
@@ -125,6 +130,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	}
 	if d.Level() >= definition.LevelTests {
 		needed = max(needed, command.LevelOperations)
+	}
+	if d.Level() >= definition.LevelData {
+		needed = max(needed, command.LevelData)
 	}
 	if needed <= s.state.Level() {
 		return nil

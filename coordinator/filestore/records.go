@@ -18,10 +18,10 @@ type Records struct {
 	CatchUp func(context.Context) error
 }
 
-// Used returns a file if a job or a definition refers to it.
+// Used returns a file if a job or a definition refers to it, unless only a site has it.
 func (r Records) Used(sum string) (file content.File, used bool) {
 	record, _ := r.read(sum) // nil after an error
-	return content.File{SHA256: sum, Size: record.GetSize()}, record.GetRefs() > 0
+	return content.File{SHA256: sum, Size: record.GetSize()}, record.GetRefs() > 0 && !record.GetAtSite()
 }
 
 // Unknown reports whether the state certainly has no record of a file.

@@ -61,6 +61,9 @@ func (h *Housekeeper) removeStray(ctx context.Context, now time.Time, next *earl
 	if err := h.expireSweeps(ctx, now); err != nil {
 		return fmt.Errorf("expire the files of sweeps: %w", err)
 	}
+	if err := h.expireUploads(ctx, now); err != nil {
+		return fmt.Errorf("expire uploads: %w", err)
+	}
 	return h.removeUnrecorded(ctx)
 }
 
@@ -112,6 +115,12 @@ func (h *Housekeeper) removeFile(ctx context.Context, sum string, storedBefore t
 // mayUpload reports whether an attempt is open at this moment. It is called for each one, because attempts begin while
 // removeStray runs.
 func (h *Housekeeper) mayUpload(job string, epoch uint64) bool {
+	if epoch >= command.FirstStayUpload {
+		return !errors.Is(h.cfg.State.View(func(v *state.View) error {
+			_, err := v.WantedStay(job, epoch)
+			return err
+		}), state.ErrNotFound)
+	}
 	j := h.cfg.State.Active(job)
 	return j != nil && j.AttemptOpen && j.Epoch == epoch
 }

@@ -180,7 +180,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 		}
 	}
 	body.Resources = mergeResources(j.Spec.Resources, checked.resources, r)
-	if len(checked.parameters) > 0 {
+	if len(checked.parameters) > 0 || body.Resources != nil {
 		body.Resources = withFeaturesFor(j, checked.parameters, body.Resources)
 	}
 	changeSettings(body, r.Values, j)

@@ -52,6 +52,8 @@ type Request struct {
 	RowByRow []string
 	// For is the id of the draft or sweep that the request changes. Its inputs must not wait for that.
 	For string
+	// UploadsByHash is set if the user has only named the uploads, and may not have the right to read them.
+	UploadsByHash bool `json:"-"`
 }
 
 // CreateRequest asks for a new job.
@@ -254,6 +256,10 @@ func (s *Service) check(
 	if err := checkSizes(r); err != nil {
 		return nil, err
 	}
+	r, err := s.takeUploads(ctx, p, d, r)
+	if err != nil {
+		return nil, err
+	}
 	values, problems := d.Check(r.Parameters, requireAll)
 	resolved, deadLinks, err := s.resolveLinks(ctx, p, d, r.Parameters)
 	if err != nil {
@@ -268,7 +274,7 @@ func (s *Service) check(
 	inputs, found := d.CheckInputs(references, requireAll)
 	problems = append(problems, found...)
 	needs, found := d.Resources(r.Parameters)
-	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values))
+	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values), s.checkRaised(d, needs))
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
@@ -294,6 +300,11 @@ func (s *Service) check(
 		if err != nil {
 			return nil, err
 		}
+		mistakes, doubts, err := s.checkSchema(p, d, d.Input(in.Name), files, r.UploadsByHash)
+		if err != nil {
+			return nil, err
+		}
+		problems, out.doubts = append(problems, mistakes...), append(out.doubts, doubts...)
 		out.inputs = append(out.inputs, files...)
 	}
 	if len(problems) > 0 {
@@ -314,7 +325,7 @@ func inputReferences(d *definition.Definition, given map[string][]string) map[st
 		}
 		for _, text := range texts {
 			if text != "" { // an empty file field of a web form
-				references[name] = append(references[name], definition.ParseReference(text))
+				references[name] = append(references[name], d.Input(name).ParseReference(text))
 			}
 		}
 	}
@@ -346,9 +357,10 @@ func checkSizes(r Request) error {
 }
 
 func resources(d *definition.Definition, r definition.Resources, values definition.Values) *command.Resources {
-	return &command.Resources{
+	all := &command.Resources{
 		Nodes: int32(r.Nodes), Tasks: int32(r.Tasks), Cores: int32(r.Cores), Gpus: int32(r.GPUs),
 		MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
-		Features: shape.Features(d, values),
 	}
+	all.Features = shape.Features(d, values, all)
+	return all
 }

@@ -98,6 +98,9 @@ func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelis
 			files, seen[e.SHA256] = append(files, &command.File{Sha256: e.SHA256, Size: e.Size}), true
 		}
 	}
+	if err := s.markStayed(files); err != nil {
+		return err
+	}
 	for part := int32(0); part == 0 || len(files) > 0; part++ {
 		n := min(len(files), command.MaxManifestPart)
 		_, err := command.Do(ctx, s.cfg.Log, p.Command(&command.HoldFolder{

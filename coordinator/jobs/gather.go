@@ -236,7 +236,7 @@ func folderOfRows(
 			} else {
 				entries = append(entries, moveList(lists[f.Sha256], at+"/")...)
 			}
-			f.FileName, f.Upload = "", folder.Upload
+			f.FileName, f.Upload, folder.Stayed = "", folder.Upload, folder.Stayed || f.Stayed
 			results = append(results, f)
 		}
 		if len(entries) > maxListed {

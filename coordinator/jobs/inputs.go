@@ -97,12 +97,15 @@ func (s *Service) input(
 		}
 		return s.jobInput(ctx, p, d, declared, ref, r, lists)
 	}
+	if ref.Kind == definition.FromURL && siteapi.IsS3(ref.Ref) && s.cfg.State.Level() < command.LevelData {
+		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade", command.LevelData)
+	}
 	return fetchedInput(declared, ref)
 }
 
 // urlInput returns an input that the site fetches. Its hash is known only then.
 func urlInput(name, text string) ([]*command.Input, error) {
-	u, err := siteapi.ParseURL(text)
+	u, err := siteapi.ParseInputURL(text)
 	if err != nil {
 		return nil, invalidInput(name, "%v", err)
 	}
@@ -237,6 +240,23 @@ func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command
 
 // resultInput returns the files of a result of an earlier job, or one file of a collection.
 func (s *Service) resultInput(
+	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
+) ([]*command.Input, error) {
+	inputs, err := s.filesOfResult(ctx, j, declared, result, member, lists)
+	if err != nil {
+		return nil, err
+	}
+	stay := j.Output(result).Stay
+	if stay.IsGone() {
+		return nil, invalidInput(declared.Name, "result %s of job %s %s", result, j.Id, stay.Text())
+	}
+	for _, in := range inputs {
+		in.Stayed = stay.IsUnsent()
+	}
+	return inputs, nil
+}
+
+func (s *Service) filesOfResult(
 	ctx context.Context, j *Job, declared *definition.Input, result, member string, lists folderLists,
 ) ([]*command.Input, error) {
 	job, name := j.Id, declared.Name

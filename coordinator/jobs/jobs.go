@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/resumable"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 )
@@ -56,6 +57,7 @@ type Config struct {
 	State       State
 	Accounts    *state.Accounts
 	Files       Files
+	Resumable   *resumable.Service
 	Live        *attempts.LiveLogs
 	Definitions *definitions.Service
 	Guard       *auth.Guard
@@ -71,6 +73,8 @@ type Config struct {
 	Addresses func() []string
 	// FormerLinks are further links to the files of this cluster. Default: none.
 	FormerLinks FormerLinks
+	// MaxUploadSize is the greatest size in bytes of an uploaded file; default DefaultUploadSize.
+	MaxUploadSize int64
 	// MaxWaiters is how many requests of one user may wait at the same time; default 1,000.
 	MaxWaiters int
 }
@@ -83,6 +87,8 @@ type Service struct {
 	members memberCache
 	shared  sharedReads
 	runs    runStats
+
+	checkedFiles checkedFiles
 }
 
 // New returns a Service.
@@ -92,6 +98,9 @@ func New(cfg Config) *Service {
 	}
 	if cfg.Addresses == nil {
 		cfg.Addresses = func() []string { return nil }
+	}
+	if cfg.MaxUploadSize == 0 {
+		cfg.MaxUploadSize = DefaultUploadSize
 	}
 	if cfg.MaxWaiters == 0 {
 		cfg.MaxWaiters = 1000

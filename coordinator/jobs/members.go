@@ -98,6 +98,11 @@ func (s *Service) OpenMember(ctx context.Context, j *Job, o *command.Output, mem
 
 // OpenListed opens a file of a collection that Members has listed. The caller closes it.
 func (s *Service) OpenListed(j *Job, f *command.File) (*File, error) {
+	if f.Stayed {
+		if err := s.checkSent(j, &command.Output{Id: f.Output, Stay: new(command.Stay)}); err != nil {
+			return nil, err
+		}
+	}
 	return s.openFile(j, path.Base(f.Path), f.Sha256, f.Size, f.ContentType)
 }
 

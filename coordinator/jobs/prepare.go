@@ -48,5 +48,5 @@ func (s *Service) PrepareFailed(
 
 // StoreSecret stores the values of a secret parameter in an encrypted file. SecretValues reads them.
 func (s *Service) StoreSecret(ctx context.Context, name string, values []string) (*command.Parameter, error) {
-	return s.encrypt(ctx, &command.Parameter{Name: name, Values: values})
+	return s.Encrypt(ctx, &command.Parameter{Name: name, Values: values})
 }

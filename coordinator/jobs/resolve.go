@@ -202,6 +202,13 @@ func (s *Service) resolveInputs(
 		if err := checkFiles(d, d.Input(name), files); err != nil {
 			return nil, nil, err
 		}
+		mistakes, _, err := s.checkSchema(f.owner, d, d.Input(name), files, false)
+		if err != nil {
+			return nil, nil, err
+		}
+		if mistakes != nil {
+			return nil, nil, &InvalidError{mistakes}
+		}
 	}
 	return inputs, results, checkInputCount(inputs)
 }

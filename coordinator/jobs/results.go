@@ -41,6 +41,9 @@ func (s *Service) OpenResult(j *Job, o *command.Output) (*File, error) {
 	if o.Collection {
 		return nil, fmt.Errorf("%w: %s is a collection", command.ErrNotFound, o.Id)
 	}
+	if err := s.checkSent(j, o); err != nil {
+		return nil, err
+	}
 	return s.openFile(j, o.FileName, o.Sha256, o.Size, o.ContentType)
 }
 
@@ -72,6 +75,11 @@ func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 		}
 		if n == 0 && in.Awaits() != "" {
 			return nil, fmt.Errorf("%w: the job has not got this input; it is %s", command.ErrNotFound, ReferenceOf(in))
+		}
+		if n == 0 && uws.Phase(j.Phase) != uws.Archived {
+			if err := firstUnsent(s.UnsentIn(j, in)); err != nil {
+				return nil, err
+			}
 		}
 		if n == 0 && in.Folder != nil {
 			return s.openFolder(j, in)

@@ -45,7 +45,7 @@ func (s *Service) encryptSecrets(ctx context.Context, parameters []*command.Para
 		if !p.Secret {
 			continue
 		}
-		file, err := s.encrypt(ctx, p)
+		file, err := s.Encrypt(ctx, p)
 		if err != nil {
 			return nil, fmt.Errorf("store secret parameter %s: %w", p.Name, err)
 		}
@@ -54,7 +54,8 @@ func (s *Service) encryptSecrets(ctx context.Context, parameters []*command.Para
 	return encrypted, nil
 }
 
-func (s *Service) encrypt(ctx context.Context, p *command.Parameter) (*command.Parameter, error) {
+// Encrypt stores the values of a parameter in an encrypted file, and returns the secret parameter that names the file.
+func (s *Service) Encrypt(ctx context.Context, p *command.Parameter) (*command.Parameter, error) {
 	aead, err := newCipher(s.cfg.Keys.Secrets)
 	if err != nil {
 		return nil, err

@@ -23,8 +23,8 @@ func checkSize(in *definition.Input, fileName string, size int64, limit config.S
 }
 
 // UploadLimit returns the greatest size of an uploaded file for an input.
-func UploadLimit(in *definition.Input) config.Size {
-	return min(cmp.Or(in.MaxSize, MaxUploadSize), MaxUploadSize)
+func (s *Service) UploadLimit(in *definition.Input) config.Size {
+	return min(cmp.Or(in.MaxSize, MaxUploadSize), config.Size(s.cfg.MaxUploadSize))
 }
 
 // CheckFiles refuses files that exceed the limit of the server, of their input, or of the user.
@@ -35,7 +35,7 @@ func (u *Uploads) CheckFiles(d *definition.Definition, files []userapi.PlannedFi
 		if f.Folder {
 			largest = f.LargestFile
 		}
-		err := checkSize(in, f.Name, largest, UploadLimit(in))
+		err := checkSize(in, f.Name, largest, u.service.UploadLimit(in))
 		if err == nil && !in.Multiplicity.Many() {
 			err = checkSize(in, f.Name, f.Size, in.MaxSize)
 		}
@@ -70,7 +70,7 @@ func (u *Uploads) CheckTotal(d *definition.Definition, ofFiles, withFolder int64
 	if bytes == 0 {
 		return nil
 	}
-	if limit := totalLimit(d); bytes > limit {
+	if limit := u.service.totalLimit(d); bytes > limit {
 		return fmt.Errorf("%w: the files for %s have more than %s together, which is the limit of its inputs",
 			command.ErrTooLarge, d.Name, config.Size(limit))
 	}
@@ -86,8 +86,8 @@ func (u *Uploads) CheckTotal(d *definition.Definition, ofFiles, withFolder int64
 // checkAnnounced refuses the only file of a request by the length of the request.
 func (u *Uploads) checkAnnounced(room int64) error {
 	switch in := u.onlyInput; {
-	case in != nil && u.announced > int64(UploadLimit(in)):
-		return fmt.Errorf("%w: input %s: the limit is %s", command.ErrTooLarge, in.Name, UploadLimit(in))
+	case in != nil && u.announced > int64(u.service.UploadLimit(in)):
+		return fmt.Errorf("%w: input %s: the limit is %s", command.ErrTooLarge, in.Name, u.service.UploadLimit(in))
 	case u.announced > room:
 		return u.overLimit()
 	}
@@ -95,8 +95,8 @@ func (u *Uploads) checkAnnounced(room int64) error {
 }
 
 // totalLimit returns how many bytes all uploads for a job can have.
-func totalLimit(d *definition.Definition) (bytes int64) {
-	const ofRequest = MaxUploads * MaxUploadSize
+func (s *Service) totalLimit(d *definition.Definition) (bytes int64) {
+	ofRequest := MaxUploads * s.cfg.MaxUploadSize
 	for i := range d.Inputs {
 		switch in := &d.Inputs[i]; {
 		case d.FolderProblem(in) == "" && (in.MaxSize == 0 || in.Multiplicity.Many()):
@@ -104,9 +104,9 @@ func totalLimit(d *definition.Definition) (bytes int64) {
 		case d.FolderProblem(in) == "":
 			bytes += int64(in.MaxSize)
 		case in.Multiplicity.Many():
-			bytes += MaxUploads * int64(UploadLimit(in))
+			bytes += MaxUploads * int64(s.UploadLimit(in))
 		default:
-			bytes += int64(UploadLimit(in))
+			bytes += int64(s.UploadLimit(in))
 		}
 	}
 	return min(bytes, ofRequest)

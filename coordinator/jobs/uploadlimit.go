@@ -16,22 +16,26 @@ import (
 	"consort/shared/definition"
 )
 
-// MaxUploadSize is the greatest size in bytes of an uploaded file.
-const MaxUploadSize = 2 << 30
+// Sizes of one uploaded file, in bytes.
+const (
+	DefaultUploadSize = 1 << 40
+	MaxUploadSize     = 5 << 40 // the most that an operator can allow; object stores take no more
+)
 
 // Uploads stores the files of one request, up to what its user may still store. Without it, a refused request could
 // fill the disk.
 type Uploads struct {
-	service *Service
-	owner   string
-	used    *state.Usage // before the request; nil: not read yet
-	max     int64        // bytes of the user's files; 0: no limit
-	left    int64
-	largest int64                 // of the inputs that count already, and so can be sent again
-	counted map[content.File]bool // in this request
-	listed  int                   // entries of the folders so far
-	holding sync.Mutex
-	holds   []func()
+	service   *Service
+	principal auth.Principal
+	owner     string
+	used      *state.Usage // before the request; nil: not read yet
+	max       int64        // bytes of the user's files; 0: no limit
+	left      int64
+	largest   int64                 // of the inputs that count already, and so can be sent again
+	counted   map[content.File]bool // in this request
+	listed    int                   // entries of the folders so far
+	holding   sync.Mutex
+	holds     []func()
 
 	onlyInput *definition.Input // see CheckTotal
 	announced int64
@@ -39,8 +43,11 @@ type Uploads struct {
 
 // Uploads returns where to store the files of one request of p. The caller must call Release.
 func (s *Service) Uploads(p auth.Principal) *Uploads {
-	return &Uploads{service: s, owner: p.Owner(), counted: map[content.File]bool{}}
+	return &Uploads{service: s, principal: p, owner: p.Owner(), counted: map[content.File]bool{}}
 }
+
+// MaxSize returns the greatest size of a file, in bytes.
+func (u *Uploads) MaxSize() int64 { return u.service.cfg.MaxUploadSize }
 
 // Put stores a file. It fails with command.ErrOverLimit if the user may not store so much.
 func (u *Uploads) Put(ctx context.Context, r io.Reader, limit int64) (content.File, error) {

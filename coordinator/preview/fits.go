@@ -19,8 +19,10 @@ type HDU struct {
 
 	// Width, Height and Planes are the size of an image. A spectrum has Height 1, a cube several planes.
 	Width, Height, Planes int64
-	Compressed            bool // the image is compressed in tiles
-	HasImage              bool // FITSImage can show the image, or the first plane of the cube
+	Compressed            bool  // the image is compressed in tiles
+	HasImage              bool  // FITSImage can show the image, or a plane of the cube
+	HasPlot               bool  // Plot can show the image or table, which is a spectrum
+	Plane                 int64 // the one that FITSImage shows, from 0: the outer planes of a spectral cube are often blank
 
 	Note  string // why an image or a table is not shown
 	Cards []Card
@@ -72,6 +74,7 @@ func (hdu *HDU) readTable(in *input, rows int, free *room) error {
 	}
 	hdu.Table = newTable(r)
 	_, err = hdu.Table.fill(r, free, rows, false)
+	hdu.HasPlot = hdu.Table.isSpectrum(r.Columns)
 	return err
 }
 
@@ -147,16 +150,27 @@ func newHDU(h *fits.Header, data int64) HDU {
 	}
 	if hdu.Width > 0 && hdu.Height > 0 && hdu.Planes > 0 {
 		hdu.Kind = "image"
+		hdu.Plane = (hdu.Planes - 1) / 2
+		if third := h.Integer(prefix+"NAXIS3", 1); third > 1 && axes > 3 { // the fourth axis is mostly polarisation
+			hdu.Plane = (third - 1) / 2
+		}
 		hdu.Note = hdu.whyNoPicture()
-		hdu.HasImage = hdu.Note == ""
+		hdu.HasPlot = hdu.Note == "" && hdu.isLine()
+		hdu.HasImage = hdu.Note == "" && !hdu.isLine()
 	}
 	return hdu
 }
 
-// whyNoPicture returns a note for an image that FITSImage cannot show, or "".
+func (hdu *HDU) isLine() bool { return min(hdu.Width, hdu.Height) == 1 }
+
+// whyNoPicture returns a note for an image that neither FITSImage nor Plot can show, or "".
 func (hdu *HDU) whyNoPicture() string {
-	if short, long := min(hdu.Width, hdu.Height), max(hdu.Width, hdu.Height); short == 1 || long/short > MaxSide {
+	_, length := hdu.line()
+	switch short, long := min(hdu.Width, hdu.Height), max(hdu.Width, hdu.Height); {
+	case short > 1 && long/short > MaxSide, length == 1, long == 1 && hdu.Compressed:
 		return "No picture: it would be only a line."
+	case short == 1 && length > maxPoints:
+		return sentence("no plot: " + errPoints.Error())
 	}
 	if hdu.Compressed {
 		if _, err := newTileReader(hdu); err != nil {

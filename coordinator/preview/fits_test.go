@@ -54,7 +54,7 @@ func TestHDUs(t *testing.T) {
 	const extension = "XTENSION= 'IMAGE   '"
 	tile := []string{"XTENSION= 'BINTABLE'", "BITPIX  = 8", "NAXIS   = 2", "NAXIS1  = 8", "NAXIS2  = 1", "PCOUNT  = 0",
 		"TFIELDS = 1", "TFORM1  = '1PB(3)'", "ZIMAGE  = T", "ZNAXIS  = 2", "ZNAXIS1 = 100", "ZNAXIS2 = 50", "ZBITPIX = 16",
-		"ZCMPTYPE= 'PLIO_1'"}
+		"ZCMPTYPE= 'BZIP2_1'"}
 	file := primary +
 		hduOf("12345678", extension, "BITPIX  = 8", "NAXIS   = 3", "NAXIS1  = 2", "NAXIS2  = 2", "NAXIS3  = 2",
 			"EXTNAME = 'cube'") +
@@ -66,9 +66,9 @@ func TestHDUs(t *testing.T) {
 	want := []HDU{
 		{Kind: "header"},
 		{Kind: "image", Name: "cube", Width: 2, Height: 2, Planes: 2, HasImage: true},
-		{Kind: "image", Width: 2, Height: 1, Planes: 1, Note: "No picture: it would be only a line."},
+		{Kind: "image", Width: 2, Height: 1, Planes: 1, HasPlot: true},
 		{Kind: "image", Width: 100, Height: 50, Planes: 1, Compressed: true,
-			Note: `No picture: the compression "PLIO_1" is not supported; supported: RICE_1, GZIP_1, GZIP_2.`},
+			Note: `No picture: the compression "BZIP2_1" is not supported; supported: RICE_1, GZIP_1, GZIP_2, HCOMPRESS_1, PLIO_1.`},
 	}
 	ignore := cmp.Options{cmpopts.IgnoreUnexported(HDU{}), cmpopts.IgnoreFields(HDU{}, "Cards")}
 	if diff := cmp.Diff(want, p.FITS.HDUs, ignore); diff != "" || p.Note != "" {

@@ -36,7 +36,7 @@ var stretches = map[string]func(float64) float64{
 	"log":    func(v float64) float64 { return math.Log1p(1000*v) / math.Log1p(1000) },
 }
 
-// FITSImage writes the image of an HDU, or the first plane of a cube, as a grey PNG. The first row is at the bottom.
+// FITSImage writes the image of an HDU, or the middle plane of a cube, as a grey PNG. The first row is at the bottom.
 // An image wider or higher than maxSide is reduced by a whole factor, by the mean of its pixels. Missing pixels are
 // black. The stretch is "linear", "asinh" or "log". Nothing is written before an error of the file.
 func FITSImage(ctx context.Context, w io.Writer, f File, hdu, maxSide int, stretch string) error {
@@ -97,6 +97,7 @@ type pixelReader struct {
 func readPixels(in *input, hdu *HDU, maxSide int64) (*pixelGrid, error) {
 	h := hdu.header
 	r := &pixelReader{in: in, start: hdu.data, rowSize: hdu.Width * h.BytesPerValue(), bitpix: h.Integer("BITPIX", 0)}
+	r.start += hdu.Plane * r.rowSize * hdu.Height
 	r.chunk, r.values = make([]byte, min(chunkSize, r.rowSize)), make([]float64, min(chunkSize, hdu.Width))
 	r.blank = math.NaN()
 	if r.bitpix > 0 && h.Text("BLANK") != "" {

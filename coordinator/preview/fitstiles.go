@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strings"
 
 	"consort/shared/fits"
 )
@@ -18,6 +20,8 @@ const (
 	maxTiles       = 1 << 18
 )
 
+var tileMethods = []string{"RICE_1", "GZIP_1", "GZIP_2", "HCOMPRESS_1", "PLIO_1"}
+
 // ditheredZero is the stored value of a pixel that is exactly 0 (FITS 4.0, section 10.2.1).
 const ditheredZero = -2147483646
 
@@ -26,6 +30,7 @@ type tileReader struct {
 	hdu           *HDU
 	method        string
 	width, height int64 // of a tile
+	depth         int64 // its planes
 	columns       map[string]fits.Column
 
 	pixelSize, block int // of Rice
@@ -39,6 +44,7 @@ func newTileReader(hdu *HDU) (*tileReader, error) {
 	h := hdu.header
 	r := &tileReader{hdu: hdu, method: h.Text("ZCMPTYPE"), columns: map[string]fits.Column{}, pixelSize: 4, block: 32}
 	r.width, r.height = min(h.Integer("ZTILE1", hdu.Width), hdu.Width), min(h.Integer("ZTILE2", 1), hdu.Height)
+	r.depth = min(h.Integer("ZTILE3", 1), h.Integer("ZNAXIS3", 1))
 	for _, n := range []string{"1", "2", "3"} {
 		switch value := int(h.Integer("ZVAL"+n, 0)); h.Text("ZNAME" + n) {
 		case "BYTEPIX":
@@ -55,11 +61,11 @@ func newTileReader(hdu *HDU) (*tileReader, error) {
 	switch pixels := fits.Multiply(hdu.Width, hdu.Height); {
 	case err != nil:
 		return nil, err
-	case r.method != "RICE_1" && r.method != "RICE_ONE" && r.method != "GZIP_1" && r.method != "GZIP_2":
-		return nil, fmt.Errorf("the compression %q is not supported; supported: RICE_1, GZIP_1, GZIP_2", r.method)
-	case r.width < 1 || r.height < 1 || hdu.Planes > 1 && max(h.Integer("ZTILE3", 1), h.Integer("ZTILE4", 1)) > 1:
-		return nil, errors.New("the tiles are not parts of one plane")
-	case pixels < 0 || pixels > maxTiledPixels || r.width*r.height > maxTilePixels ||
+	case r.method != "RICE_ONE" && !slices.Contains(tileMethods, r.method):
+		return nil, fmt.Errorf("the compression %q is not supported; supported: %s", r.method, strings.Join(tileMethods, ", "))
+	case r.width < 1 || r.height < 1 || r.depth < 1 || min(h.Integer("ZTILE4", 1), h.Integer("ZNAXIS4", 1)) > 1:
+		return nil, errors.New("the tiles are not parts of one cube")
+	case pixels < 0 || pixels > maxTiledPixels/r.depth || r.width*r.height > maxTilePixels/r.depth ||
 		ceilDiv(hdu.Width, r.width)*ceilDiv(hdu.Height, r.height) > maxTiles:
 		return nil, errors.New("the image is compressed, and too large")
 	}
@@ -73,21 +79,31 @@ func readTiles(in *input, hdu *HDU, maxSide int64) (*pixelGrid, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.in, r.row = in, hdu.data
+	layer, tiles := hdu.Plane/r.depth, ceilDiv(hdu.Width, r.width)*ceilDiv(hdu.Height, r.height)
+	skipped := fits.Multiply(fits.Multiply(layer, tiles), hdu.header.Integer("NAXIS1", 0))
+	if skipped < 0 {
+		return nil, fits.ErrTile
+	}
+	r.in, r.row = in, hdu.data+skipped
+	depth := min(r.depth, hdu.Planes-layer*r.depth)
+	if third := hdu.header.Integer("ZNAXIS3", 1); third > hdu.Plane {
+		depth = min(depth, third-layer*r.depth)
+	}
 	factor := ceilDiv(max(hdu.Width, hdu.Height), maxSide)
 	g := &pixelGrid{width: ceilDiv(hdu.Width, factor), height: ceilDiv(hdu.Height, factor)}
 	g.values = make([]float64, g.width*g.height)
-	counts, buffer := make([]int, len(g.values)), make([]float64, r.width*r.height)
+	counts, buffer := make([]int, len(g.values)), make([]float64, r.width*r.height*depth)
 
 	for top := int64(0); top < hdu.Height; top += r.height {
 		for left := int64(0); left < hdu.Width; left += r.width {
 			width, height := min(r.width, hdu.Width-left), min(r.height, hdu.Height-top)
-			if err := r.next(buffer[:width*height]); err != nil {
+			if err := r.next(buffer[:width*height*depth]); err != nil {
 				return nil, err
 			}
+			plane := buffer[hdu.Plane%r.depth*width*height:]
 			for y := range height {
 				line := (top + y) / factor * g.width
-				addPixels(g.values[line:], counts[line:], buffer[y*width:][:width], left, factor, math.NaN())
+				addPixels(g.values[line:], counts[line:], plane[y*width:][:width], left, factor, math.NaN())
 			}
 		}
 	}
@@ -117,12 +133,17 @@ func (r *tileReader) next(pixels []float64) error {
 	}
 
 	scale := r.number("ZSCALE", math.NaN())
-	if r.method == "GZIP_1" || r.method == "GZIP_2" {
+	switch r.method {
+	case "GZIP_1", "GZIP_2":
 		isFloat := bitpix < 0 && (math.IsNaN(scale) || r.hdu.header.Text("ZQUANTIZ") == "NONE")
 		if err = unpackTile(pixels, tile, isFloat, r.method == "GZIP_2"); isFloat {
 			return err
 		}
-	} else {
+	case "HCOMPRESS_1":
+		err = fits.DecodeHCompress(pixels, tile)
+	case "PLIO_1":
+		err = fits.DecodePLIO(pixels, tile)
+	default:
 		err = fits.DecodeRice(pixels, tile, r.pixelSize, r.block)
 	}
 	r.restore(pixels, scale)
@@ -172,6 +193,9 @@ func (r *tileReader) array(name string, n int) ([]byte, error) {
 		return nil, fits.ErrTile
 	}
 	length, offset, err := r.hdu.header.Array(descriptor)
+	if c.Code == 'I' { // of PLIO
+		length *= 2
+	}
 	if err != nil || length > 9*int64(n)+1000 {
 		return nil, fits.ErrTile
 	}

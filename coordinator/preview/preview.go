@@ -1,8 +1,8 @@
-// Package preview turns the first part of a stored file into plain data for web pages: text, a table, or headers and
-// images of a FITS file.
+// Package preview turns the first part of a stored file into plain data for web pages: text, a table, or the headers
+// of a FITS file. It also draws images and spectra, makes HTML of reports and notebooks, and converts tables.
 //
 // Files are hostile: a job may write anything. So what a preview reads, keeps in memory and returns is limited, and
-// a damaged file gives a partial preview with a note. The package does no HTML: what it returns must be escaped.
+// a damaged file gives a partial preview with a note. The texts of a Preview must be escaped.
 package preview
 
 import (
@@ -27,23 +27,39 @@ type File struct {
 	ContentType string
 }
 
-// Preview is what a page can show of a file. At most one of Image, Text, Table and FITS is set. Without any of them,
-// the file has no preview.
+// Preview is what a page can show of a file. At most one of Image, Document, Text, Table and FITS is set. Without any
+// of them, the file has no preview.
 type Preview struct {
 	// Image is the media type of a file that browsers show in an <img> element. The file must be sent with this type,
 	// and nowhere but in <img>: an SVG file may contain scripts.
 	Image string
 
-	// Costly is set if the browser may need so long to draw Image that the page freezes. Show it only on demand.
+	Document Document // shown in a frame
+
+	// Costly is set if the browser may need so long for Image or Document that the page freezes. Show it only on demand.
 	Costly bool
 
 	Text  *Text
 	Table *Table
 	FITS  *FITS
 
+	TableFormat TableFormat // of a table that is not FITS, also if it is shown as Text or not at all
+	HasPlot     bool        // that table is a spectrum, which Plot draws
+
 	// Note is for the user, in addition to the preview or instead of it: for example, that the file is cut short.
 	Note string
 }
+
+// TableFormat is the format of a table. Parquet and Feather have the names that TOPCAT has for them.
+type TableFormat string
+
+// The formats of tables.
+const (
+	TextTable TableFormat = "text"
+	VOTable   TableFormat = "votable"
+	Parquet   TableFormat = "parquet"
+	Feather   TableFormat = "feather"
+)
 
 // Text is the beginning of a text. It is valid UTF-8, and its only control characters are tabs and line feeds.
 type Text struct {
@@ -72,6 +88,9 @@ func Make(ctx context.Context, f File, rows int) (*Preview, error) {
 }
 
 func makePreview(in *input, rows int) (*Preview, error) {
+	if IsPDF(in) { // browsers unpack no PDF
+		return &Preview{Document: PDF}, nil
+	}
 	in, err := in.unpacked(maxUnpacked)
 	if err != nil {
 		return nil, err
@@ -81,6 +100,9 @@ func makePreview(in *input, rows int) (*Preview, error) {
 		return nil, err
 	}
 
+	if kind := detectDocument(head, in.file); kind != "" && len(head) > 0 {
+		return previewDocument(in, kind), nil
+	}
 	switch kind := detectKind(head, in.file); kind {
 	case emptyFile:
 		return &Preview{Note: "The file is empty."}, nil
@@ -96,10 +118,17 @@ func makePreview(in *input, rows int) (*Preview, error) {
 		}
 		return previewTable(in.beginning(maxCSV), rows), nil
 	case textFile:
-		return previewText(in)
+		p, err := previewText(in)
+		if isTable, isSpectrum := isTextTable(in); err == nil && isTable {
+			p.TableFormat, p.HasPlot = TextTable, isSpectrum
+		}
+		return p, err
 	}
-	return &Preview{}, nil
+	return &Preview{TableFormat: binaryTables[string(head[:min(len(head), 4)])]}, nil
 }
+
+// binaryTables has the formats of tables without a preview, by their first bytes.
+var binaryTables = map[string]TableFormat{"PAR1": Parquet, "FEA1": Feather}
 
 type fileKind uint8
 

@@ -65,8 +65,9 @@ func compress(t testing.TB, content string) string {
 func textOf(content string) *Preview { return &Preview{Text: &Text{Content: content}} }
 
 func TestMake(t *testing.T) {
-	small, table := pngOf(t, 2), &Preview{Table: &Table{Columns: []Column{{Name: "a"}, {Name: "b", Numeric: true}},
-		Rows: [][]string{{"x", "1"}}, Total: 1}}
+	small, table := pngOf(t, 2), &Preview{TableFormat: TextTable, Table: &Table{
+		Columns: []Column{{Name: "a"}, {Name: "b", Numeric: true}},
+		Rows:    [][]string{{"x", "1"}}, Total: 1}}
 	head := small[12:16] + "\x00\x01\x00\x00\x00\x01\x00\x00" + small[24:29] // a PNG begins with its size
 	huge := small[:12] + string(binary.BigEndian.AppendUint32([]byte(head), crc32.ChecksumIEEE([]byte(head)))) + small[33:]
 

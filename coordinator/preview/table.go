@@ -120,9 +120,13 @@ func previewTable(file io.Reader, rows int) *Preview {
 	if err != nil {
 		return &Preview{Note: noteOf(err)}
 	}
-	p := &Preview{Table: newTable(r)}
+	p := &Preview{Table: newTable(r), TableFormat: TextTable}
+	if r.Format == table.VOTable {
+		p.TableFormat = VOTable
+	}
 	free := room(maxTables)
 	ragged, err := p.Table.fill(r, &free, rows, true)
+	p.HasPlot = p.Table.isSpectrum(r.Columns)
 	if ragged != nil {
 		p.addNote(sentence(ragged.Error()))
 	}

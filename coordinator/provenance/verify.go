@@ -245,7 +245,13 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 
 	var files []storedFile
 	for _, in := range e.job.Spec.Inputs {
-		if in.Sha256 != "" && in.Source != command.Input_URL {
+		unsent, err := s.cfg.Jobs.UnsentIn(e.job, in)
+		if err != nil {
+			return err
+		}
+		if len(unsent) > 0 && in.Folder == nil {
+			r.addUnsent("input "+in.Name, unsent[0].Stay)
+		} else if in.Sha256 != "" && in.Source != command.Input_URL {
 			files = append(files, storedFile{"input " + in.Name, in.Sha256, e.hidden[inputEntity(in, in.Sha256)]})
 		}
 	}
@@ -298,6 +304,12 @@ func (s *Service) checkFolderInputs(ctx context.Context, r *Report, e *evidence)
 			continue
 		}
 		what := "the files of input " + in.Name
+		if unsent, err := s.cfg.Jobs.UnsentIn(e.job, in); err != nil {
+			return err
+		} else if len(unsent) > 0 {
+			r.addUnsent(what, unsent[0].Stay)
+			continue
+		}
 		list, err := s.cfg.Jobs.FolderOf(e.job, in)
 		if err != nil {
 			r.add(what+": content", false, "their list cannot be read")
@@ -323,6 +335,10 @@ const maxNamedFiles = 10
 func (s *Service) checkResultFiles(
 	ctx context.Context, r *Report, what string, o *command.Output, files []storedFile,
 ) error {
+	if o.Stay.IsUnsent() {
+		r.addUnsent(what, o.Stay)
+		return nil
+	}
 	if !o.Collection {
 		files = []storedFile{{what: o.FileName, sha: o.Sha256}}
 	}
@@ -354,6 +370,11 @@ func (s *Service) checkResultFiles(
 		r.add(what+": content", true, "SHA-256 "+o.Sha256)
 	}
 	return nil
+}
+
+// addUnsent adds the check of content that the coordinators do not have. It fails if the site has none either.
+func (r *Report) addUnsent(what string, stay *command.Stay) {
+	r.add(what+": content", !stay.IsGone(), "not read: the result "+stay.Text())
 }
 
 // checkContent reads a stored file when it is its turn, and returns what is wrong with it, or "".

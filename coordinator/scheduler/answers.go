@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/shape"
 	"consort/shared/config"
@@ -35,7 +36,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	if s.cfg.Guard.Allow(p, auth.ReadSites, auth.Cluster) != nil {
 		return nil, nil
 	}
-	sites, needs := s.OnlineSites(), j.Needs()
+	sites, needs := s.OnlineSites(), s.withCredentials(j.Needs())
 	answers = make([]Answer, len(sites))
 	for i, refusal := range needs.Refusals(sites) {
 		a, poll := &answers[i], sites[i].Poll
@@ -51,7 +52,7 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 		}
 	}
 	s.addKeptRoom(j.Id, answers)
-	return answers, advise(j, sites, answers)
+	return answers, advise(j, s.credentialsOf(j.Owner), sites, answers)
 }
 
 // addKeptRoom adds until when sites keep room for other jobs.
@@ -113,7 +114,7 @@ func (a *Answer) roomText() string {
 }
 
 // advise returns which changes of a job make more sites accept it. Each change is tried with the rules of the sites.
-func advise(j *jobs.Job, sites []shape.Site, answers []Answer) (advice []string) {
+func advise(j *jobs.Job, credentials []*command.Credential, sites []shape.Site, answers []Answer) (advice []string) {
 	asked, accepted := shape.Resources(j.Spec.Resources), 0
 	affected := map[shape.Change][]shape.Site{}
 	for i := range answers {
@@ -128,7 +129,8 @@ func advise(j *jobs.Job, sites []shape.Site, answers []Answer) (advice []string)
 
 	found := map[shape.Field][]shape.Change{} // one for each site that would accept the job
 	for change, sites := range affected {
-		for _, refusal := range change.Needs(j.Job, j.Spec).AddSoftware(j.Definition).Refusals(sites) {
+		changed := change.Needs(j.Job, j.Spec).AddSoftware(j.Definition).WithCredentials(credentials)
+		for _, refusal := range changed.Refusals(sites) {
 			if refusal == nil {
 				found[change.Field] = append(found[change.Field], change)
 			}

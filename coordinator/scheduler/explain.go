@@ -65,6 +65,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	case err != nil:
 		return err.Error()
 	}
+	if why := s.explainStays(j.Id, needs); why != "" {
+		return why
+	}
 	refusals, possible := s.refusals(needs)
 	switch {
 	case possible && needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData:
@@ -111,7 +114,7 @@ func (s *Scheduler) needsAndProblem(id string) (needs *shape.Needs, problem erro
 	if err != nil {
 		return nil, err
 	}
-	return needs.AddSoftware(s.definitionOf(needs.Code())), problem
+	return s.withCredentials(needs).AddSoftware(s.definitionOf(needs.Code())), problem
 }
 
 // refusals returns for each online site why it cannot run a job, or that one of them can. Downtimes come

@@ -22,6 +22,7 @@ type Changes struct {
 	following bool
 	jobs      map[string]struct{}
 	others    bool // sites, definitions or accounts
+	stays     bool // results that have stayed at their sites
 }
 
 // Add adds events of the state.
@@ -35,7 +36,7 @@ func (c *Changes) Add(events []state.Event) {
 		if e.Kind == state.JobEvent {
 			c.jobs[e.Job] = struct{}{}
 		} else {
-			c.others = true
+			c.others, c.stays = true, c.stays || e.Kind == state.StayEvent
 		}
 	}
 }
@@ -57,12 +58,12 @@ func (c *Changes) addJobs(ids ...string) {
 	}
 }
 
-func (c *Changes) take() (jobs map[string]struct{}, others bool) {
+func (c *Changes) take() (jobs map[string]struct{}, others, stays bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	jobs, others = c.jobs, c.others
-	c.jobs, c.others = map[string]struct{}{}, false
-	return jobs, others
+	jobs, others, stays = c.jobs, c.others, c.stays
+	c.jobs, c.others, c.stays = map[string]struct{}{}, false, false
+	return jobs, others, stays
 }
 
 // load reads all jobs that wait or run, and what the owners have used.
@@ -127,6 +128,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, nil // the end of the grant is a change too
 	}
 	now, j := s.cfg.Now(), s.cfg.State.Active(id)
+	delete(s.staying.all, id)
 	if j != nil && j.AttemptOpen {
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)
@@ -142,13 +144,17 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, nil
 	}
 
-	needs, inputs, err := needsOf(v, id)
+	needs, inputs, where, err := needsOf(v, id)
 	if err != nil {
 		s.queue.Remove(id)
 		return false, err
 	}
 	s.checkCode(v, needs.Code())
-	needs.AddSoftware(s.definitions[needs.Code()])
+	needs = s.queuedNeeds(needs).AddSoftware(s.definitions[needs.Code()])
+	if !s.setHome(j, needs, where) {
+		s.queue.Remove(id)
+		return false, nil
+	}
 	s.queue.Put(queue.Job{
 		ID: id, Owner: j.Owner, Needs: needs, Place: j.PlaceUs, Priority: int(j.Priority), First: j.First, Inputs: inputs,
 	})
@@ -188,15 +194,15 @@ func (s *Scheduler) updateRun(v *state.View, j *state.ActiveJob) error {
 // largeInput is the size in bytes from which it matters that a site has an input already.
 const largeInput = 100 << 20
 
-// needsOf returns what a job needs, and the SHA-256 of its large inputs, one per line.
-func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, err error) {
+// needsOf returns what a job needs, the SHA-256 of its large inputs, one per line, and where those are that have stayed.
+func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, where state.Whereabouts, err error) {
 	j, err := v.Job(id)
 	if err != nil {
-		return nil, "", err
+		return nil, "", where, err
 	}
 	spec, err := v.Spec(id)
 	if err != nil {
-		return nil, "", err
+		return nil, "", where, err
 	}
 	var large strings.Builder
 	for _, in := range spec.Inputs {
@@ -204,7 +210,8 @@ func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, err e
 			large.WriteString(in.Sha256 + "\n")
 		}
 	}
-	return shape.From(j, spec), large.String(), nil
+	where, err = v.Whereabouts(id, spec.Inputs...)
+	return shape.From(j, spec), large.String(), where, err
 }
 
 // checkCode finds out whether the jobs of a version of a definition can start, and reads the definition. It does
@@ -251,6 +258,7 @@ type siteRules struct {
 
 	downtime    downtime
 	failedTests string // name@version, with spaces between them
+	keyExposed  bool
 }
 
 func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
@@ -259,7 +267,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 		return siteRules{}, err
 	}
 	accounts := s.cfg.State.Accounts()
-	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion()}
+	rules := siteRules{closed: site.ClosedText(), rights: accounts.RightsVersion(), keyExposed: site.IsKeyExposed()}
 	rules.downtime, rules.failedTests = s.downtimeOf(site), strings.Join(site.FailedTests, " ")
 	rules.access = accounts.Access(state.Restricted{Kind: command.SetAccess_SITE, Name: name})
 	if month := s.month(); accounts.HasSpentBudget(name, month) {
@@ -277,6 +285,7 @@ func (s *Scheduler) rulesOf(v *state.View, name string) (siteRules, error) {
 // applyRules adds rules of the coordinators to a site's own ones.
 func (s *Scheduler) applyRules(rules siteRules, site *shape.Site) {
 	site.Downtime, site.FailedTests = rules.downtime.at(s.cfg.Now()), strings.Fields(rules.failedTests)
+	site.KeyExposed = rules.keyExposed
 	if rules.closed != "" {
 		closed := *site.Poll
 		closed.Drain, closed.Problem = true, rules.closed

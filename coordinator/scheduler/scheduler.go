@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/command"
 	"consort/coordinator/scheduler/queue"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
@@ -38,6 +39,8 @@ type Leases interface {
 	CheckDefinition(d *state.Definition) error
 	// AwaitedFile says for which file the open attempt of a job waits, or is "".
 	AwaitedFile(j *state.Job) string
+	// WantStays has results sent by the sites at which they have stayed.
+	WantStays(ctx context.Context, results []state.Staying) error
 }
 
 // Files is the content store.
@@ -80,8 +83,12 @@ type Scheduler struct {
 	sites   map[string]*knownSite // those that offered room, and are online
 	granted map[string]struct{}   // jobs whose leases are being written to the log
 
+	staying stayingJobs
+
 	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
 	rights  uint64          // version of the accounts at the last reviewOwners
+
+	credentials map[string][]*command.Credential // of the owners of queued jobs with URLs, as the queue knows them
 
 	// The others are used by Run alone.
 	definitions   map[shape.Code]*definition.Definition // nil for one that cannot be read
@@ -107,7 +114,8 @@ func (s *Scheduler) reset() {
 	s.queue = queue.New(s.cfg.State.Accounts().FairGroup)
 	s.blocked, s.sites, s.granted = map[shape.Code]error{}, map[string]*knownSite{}, map[string]struct{}{}
 	s.definitions = map[shape.Code]*definition.Definition{}
-	s.stopped = map[string]bool{}
+	s.stopped, s.credentials = map[string]bool{}, map[string][]*command.Credential{}
+	s.staying = stayingJobs{all: map[string]struct{}{}, undecided: map[string]stayingJob{}}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.

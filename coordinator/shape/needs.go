@@ -23,11 +23,14 @@ type Needs struct {
 	Wanted  []string // names or tags: only sites with one of these may run the job; empty: all may
 	Avoided []string // names or tags of sites that must not run it
 	Failed  []string // sites where the job failed by the site's fault; another one should try first
+	Home    string   // the only site that has its inputs; empty: all can get them
 
 	code      unique.Handle[Code]
 	resources unique.Handle[resources]
 	owner     unique.Handle[string]
 	urls      []string // inputs that the site fetches
+
+	credentials string // see Shape
 }
 
 // Code is the code of a job: a version of a definition.
@@ -111,10 +114,11 @@ func Resources(r *command.Resources) siteapi.Resources {
 // softwarePrefix begins a feature that is a version of software, as in "software:astropy >=6". Names have no spaces.
 const softwarePrefix = "software:"
 
-// Features returns what a job with these values needs in addition to numbers, for the field features of its
-// resources: siteapi.Feature… and versions of software.
-func Features(d *definition.Definition, values definition.Values) []string {
-	all := siteapi.FeatureLevels(max(d.Level(), d.ValuesLevel(values)))
+// Features returns what a job with these values and resources needs in addition to numbers, for the field features of
+// its resources: siteapi.Feature… and versions of software.
+func Features(d *definition.Definition, values definition.Values, r *command.Resources) []string {
+	all := siteapi.FeatureLevels(max(
+		d.Level(), d.ValuesLevel(values), d.Limits.ResourcesLevel(int(r.GetCores()), r.GetMemoryBytes())))
 	if d.Run.Launcher == "mpi" {
 		all = append(all, siteapi.FeatureMPI)
 	}

@@ -39,6 +39,8 @@ const (
 	RuleSoftware  Rule = "software"
 	RuleURL       Rule = "url" // the site may not fetch an input
 	RuleSlots     Rule = "slots"
+
+	RuleCredential Rule = "credential" // the site may not have a credential that an input needs
 )
 
 // Reason is why a site cannot run a job.
@@ -51,6 +53,11 @@ type Reason struct {
 	what        string // the URL, the feature, the software, the site's message, the wanted sites, or a kind of node
 	installed   string // version of the software
 	code        unique.Handle[Code]
+}
+
+// IsPassing reports whether the site is expected to accept the job again without a change of its rules.
+func (r *Reason) IsPassing() bool {
+	return r.Rule == RuleProblem || r.Rule == RuleDrain || r.Rule == RuleDowntime
 }
 
 // maxProblem is the greatest length in bytes of a site's message in a text.
@@ -119,6 +126,8 @@ func (r *Reason) Text() string {
 		return fmt.Sprintf("the job needs %s, and it has %s", need, limit)
 	case RuleURL:
 		return "it may not fetch " + cmp.Or(need, "an input of the job")
+	case RuleCredential:
+		return r.credentialText()
 	case RuleSlots:
 		return "it offers no slots for jobs"
 	}

@@ -20,6 +20,9 @@ type Shape struct {
 	urls      string // for each input by URL, the patterns that match it, with tabs between them; see joinLines
 	wanted    string // see joinLines
 	avoided   string // see joinLines
+
+	credentials string // for each that the job needs, its name and its sites, with tabs between them; see joinLines
+	home        string // see Needs.Home
 }
 
 // Site is a site that has polled.
@@ -36,6 +39,8 @@ type Site struct {
 	Downtime *Downtime
 	// FailedTests has name@version of the codes whose test fails there. The site accepts their jobs all the same.
 	FailedTests []string
+	// KeyExposed is state.Site.IsKeyExposed.
+	KeyExposed bool
 }
 
 // Code returns the code of the jobs.
@@ -105,7 +110,7 @@ func (n *Needs) MayContinue(p *siteapi.PollRequest) bool {
 func (n *Needs) exact() Shape {
 	return Shape{
 		code: n.code, resources: n.resources, runLimit: n.RunLimit, owner: n.owner.Value(),
-		wanted: joinLines(n.Wanted), avoided: joinLines(n.Avoided),
+		wanted: joinLines(n.Wanted), avoided: joinLines(n.Avoided), credentials: n.credentials, home: n.Home,
 	}
 }
 
@@ -115,6 +120,8 @@ func (s *Shape) check(site *Site) Reason {
 	switch {
 	case !site.isOpenTo(s.owner):
 		return Reason{Rule: RuleUser}
+	case s.home != "" && s.home != site.Name:
+		return Reason{Rule: RuleNotWanted, what: s.home}
 	case s.avoided != "" && site.isNamed(s.avoided):
 		return Reason{Rule: RuleAvoided}
 	case s.wanted != "" && !site.isNamed(s.wanted):
@@ -140,6 +147,9 @@ func (s *Shape) check(site *Site) Reason {
 	}
 	if !canGet(s.urls, p) {
 		return Reason{Rule: RuleURL}
+	}
+	if r := s.checkCredentials(site); r != nil {
+		return *r
 	}
 	r := needs.checkTotal(p.Total)
 	if d := site.Downtime; r.Rule == "" && d != nil && (s.runLimit == 0 || s.runLimit > d.Left) {

@@ -163,7 +163,7 @@ func (t *Tester) start(ctx context.Context, site *shape.Site, published *definit
 	run := &command.StartTests{Site: site.Name, Policy: policyOf(site)}
 	for i := range published.Definition.Tests {
 		r := requestOf(published, &published.Definition.Tests[i])
-		if refusal := jobs.Plan(owner, published, r).Needs().Refusal(site); refusal != nil {
+		if refusal := jobs.Plan(owner, published, r).Needs().WithCredentials(nil).Refusal(site); refusal != nil {
 			if refusal.Rule == shape.RuleDowntime { // all tests run after it
 				return false, nil
 			}

@@ -232,8 +232,16 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.remove(body.Remove)
 	case *command.Command_PutFirst:
 		return t.putFirst(body.PutFirst)
+	case *command.Command_ChangeStay:
+		return t.changeStay(body.ChangeStay)
 	case *command.Command_HoldFolder:
 		return t.holdFolder(body.HoldFolder)
+	case *command.Command_BeginUpload:
+		return t.beginUpload(body.BeginUpload)
+	case *command.Command_FinishUpload:
+		return t.finishUpload(body.FinishUpload)
+	case *command.Command_RemoveUpload:
+		return t.removeUpload(body.RemoveUpload)
 	case *command.Command_ForgetContent:
 		return t.forgetContent(body.ForgetContent)
 	case *command.Command_ExpireRequests:
@@ -264,6 +272,10 @@ func (t *tx) run(c *command.Command) *command.Result {
 		return t.markNotified(body.MarkNotified)
 	case *command.Command_SetWebhook:
 		return t.setWebhook(body.SetWebhook)
+	case *command.Command_SaveCredential:
+		return t.saveCredential(body.SaveCredential)
+	case *command.Command_DeleteCredential:
+		return t.deleteCredential(body.DeleteCredential)
 	case *command.Command_SetAlerts:
 		return t.setAlerts(body.SetAlerts)
 	case *command.Command_Retract:

@@ -187,10 +187,12 @@ func (t *tx) commit(c *command.Commit) *command.Result {
 
 	before, after := j, proto.CloneOf(j)
 	t.storeReport(after, a, c.Facts, c.Fragment)
-	t.publishResults(after, a, c.Manifest, false)
+	t.publishResults(after, a, t.beginStays(a, c.Manifest), false)
 	t.endJob(after, uws.Completed, "")
 	after.Failure = nil
-	after.Request = t.requestDigestOf(after, a.Facts)
+	if !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
+		after.Request = t.requestDigestOf(after, a.Facts)
+	}
 	t.endAttempt(after, a, AttemptCommitted)
 	t.saveJob(before, after)
 	return jobResult(after)
@@ -248,7 +250,8 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
 	}
-	needsUser := class == definition.ClassQuota || class == definition.ClassLost && retry.GetLost() != "stop"
+	needsUser := class == definition.ClassQuota || class == definition.ClassCredential ||
+		class == definition.ClassLost && retry.GetLost() != "stop"
 
 	switch {
 	case class == definition.ClassRunLimit:

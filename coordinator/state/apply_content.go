@@ -6,12 +6,21 @@ import (
 )
 
 // addReference makes h a holder of a file, unless it is one already.
-func (t *tx) addReference(h holder, sha string, size int64) {
+func (t *tx) addReference(h holder, sha string, size int64) { t.addReferenceAt(h, sha, size, false) }
+
+// addReferenceAt is addReference for a file that may be only at a site.
+func (t *tx) addReferenceAt(h holder, sha string, size int64, atSite bool) {
 	if t.has(keyReference(sha, h)) {
+		if !atSite {
+			t.noteStored(sha, size)
+		}
 		return
 	}
 	c := &Content{Size: size}
 	t.get(keyContent(sha), c)
+	if c.AtSite != atSite && (!atSite || c.Refs == 0) {
+		c.AtSite, c.Size = atSite, size
+	}
 	if c.ZeroSinceUs != 0 {
 		t.delete(keyUnreferenced(c.ZeroSinceUs, sha))
 	}

@@ -34,7 +34,7 @@ func (t *tx) holdFolder(c *command.HoldFolder) *command.Result {
 		t.putIndex(keyUnreferenced(t.now, c.Sha256))
 	}
 	for _, f := range c.Files {
-		t.addReference(folderHolder(c.Sha256), f.Sha256, f.Size)
+		t.addReferenceAt(folderHolder(c.Sha256), f.Sha256, f.Size, f.Stayed)
 	}
 	t.put(keyFolder(c.Sha256), &Folder{Parts: max(folder.Parts, c.Part+1), Complete: folder.Complete || c.Last})
 	return new(command.Result)

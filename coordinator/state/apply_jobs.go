@@ -198,7 +198,7 @@ func (t *tx) updateInputReferences(id string, oldInputs, newInputs []*command.In
 	names := map[string][]string{} // of the inputs that use a result, by key
 	for _, in := range newInputs {
 		if in.Sha256 != "" {
-			t.addReference(h, in.Sha256, in.StoredSize())
+			t.addReferenceAt(h, in.Sha256, in.StoredSize(), in.HasStayedFile())
 		}
 		if in.Source == command.Input_JOB {
 			k := keyUsedBy(in.FromJob, in.FromResult, id)

@@ -31,6 +31,10 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 		s.Energy = c.Energy
 		t.put(keySite(s.Name), s)
 	}
+	if c.KeyExposed && !s.IsKeyExposed() {
+		s.ExposedKey = s.PublicKey
+		t.saveSite(s)
+	}
 
 	r, closed := new(command.Result), map[string]bool{}
 	for _, l := range c.Leases {

@@ -41,7 +41,13 @@ func ownBytes(j *Job) int64 {
 	return StoredBytes(j)
 }
 
-func bytesOfInput(in *command.Input) int64 { return in.Size + in.GetFolder().GetListSize() }
+// bytesOfInput is 0 for a result that has stayed at a site. To own it as an input would give access by its hash.
+func bytesOfInput(in *command.Input) int64 {
+	if in.Stayed {
+		return 0
+	}
+	return in.Size + in.GetFolder().GetListSize()
+}
 
 func inputBytes(inputs []*command.Input) (sum int64) {
 	for _, in := range inputs {
@@ -54,7 +60,9 @@ func inputBytes(inputs []*command.Input) (sum int64) {
 
 func outputBytes(outputs []*command.Output) (sum int64) {
 	for _, out := range outputs {
-		sum += out.Size
+		if !out.Stay.IsUnsent() {
+			sum += out.Size
+		}
 	}
 	return sum
 }
@@ -92,7 +100,7 @@ func (t *tx) updateUsage(before, after *Job) {
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.coreSecondsAt(t.now) == 0 {
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.coreSecondsAt(t.now) == 0 {
 		t.delete(keyUsage(owner))
 		return
 	}
@@ -138,6 +146,9 @@ func (u *Usage) OverLimitText(bytes, limit int64) string {
 	what, advice := "jobs", "old jobs"
 	if u.DefinitionBytes > 0 {
 		what, advice = "jobs and codes", "old jobs or drafts"
+	}
+	if u.Uploads > 0 {
+		advice += ", or the uploads that consort upload ls shows"
 	}
 	return fmt.Sprintf("the files of your %s would need %s, and the limit is %s; delete %s",
 		what, config.Size(bytes).Decimal(), config.Size(limit).Decimal(), advice)

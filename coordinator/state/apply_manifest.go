@@ -52,7 +52,7 @@ func (t *tx) storePart(job string, epoch uint64, part int32, files []*command.Fi
 	h := jobHolder(job, epoch)
 	for _, f := range files {
 		if !f.IsFolder() {
-			t.addReference(h, f.Sha256, f.Size)
+			t.addReferenceAt(h, f.Sha256, f.Size, f.Stayed)
 		}
 	}
 	t.addFileOccurrences(job, epoch, part, files)

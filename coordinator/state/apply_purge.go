@@ -29,6 +29,7 @@ func (t *tx) purgeJob(j *Job, limit int) bool {
 	done := t.purgeAttempts(j, limit)
 	if done && (j.Deleted || isArchived(j)) {
 		done = t.purgeFiles(j, limit)
+		t.reportEndOfStays(j)
 	}
 	if done && j.Deleted {
 		done = t.purgeRecords(j, limit)
@@ -227,13 +228,16 @@ func (t *tx) purgeResults(j *Job, resultsUsed bool) {
 		return
 	}
 	if !resultsUsed {
+		if site := siteOfStays(results.Outputs); site != "" {
+			t.delete(keyStay(site, j.Id))
+		}
 		t.delete(keyResults(j.Id))
 		return
 	}
 	bare := &Results{Epoch: results.Epoch}
 	for _, o := range results.Outputs {
 		bare.Outputs = append(bare.Outputs, &command.Output{Id: o.Id, Collection: o.Collection, Sha256: o.Sha256,
-			Size: o.Size, ContentType: o.ContentType, Files: o.Files})
+			Size: o.Size, ContentType: o.ContentType, Files: o.Files, Stay: o.Stay})
 	}
 	t.put(keyResults(j.Id), bare)
 }

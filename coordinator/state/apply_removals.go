@@ -38,6 +38,7 @@ func (t *tx) removeUser(name string) *command.Result {
 			used.Jobs+used.Waiting)
 	}
 	t.audit(&AuditEntry{Action: "remove", Kind: "user", Name: name, User: name})
+	t.releaseCredentials(name, u.Credentials...)
 	return t.storeAccount(keyUser(name), &User{
 		Name: name, CreatedUs: u.CreatedUs, RemovedUs: t.now, Disabled: true,
 		OidcSubject: u.OidcSubject, MoreOidcSubjects: u.MoreOidcSubjects, Application: u.Application, Former: u.Former,

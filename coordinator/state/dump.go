@@ -30,6 +30,8 @@ var dumped = map[byte]proto.Message{
 	tagUser: (*User)(nil), tagGroup: (*Group)(nil), tagToken: (*Token)(nil), tagAccess: (*Access)(nil),
 	tagUsage: (*Usage)(nil), tagAudit: (*AuditEntry)(nil), tagNodes: (*Nodes)(nil),
 	tagFragment: (*FragmentRecord)(nil), tagOccurrence: (*OccurrenceRecord)(nil), tagRetraction: (*Retraction)(nil),
+	tagUpload: (*Upload)(nil),
+
 	tagName: (*DefinitionName)(nil), tagMigration: (*Migration)(nil), tagBackup: (*LastBackup)(nil),
 	tagSums: (*YearOfUse)(nil), tagUncounted: (*UncountedUse)(nil),
 	tagFormerJob: (*FormerJob)(nil), tagFormerFile: (*FormerFile)(nil),

@@ -28,7 +28,8 @@ const Format = 5
 //	        long; the value has the name where it is needed
 //	holder  the owner of a reference to a file: "j" id u64 (inputs of a job: epoch 0; outputs of an attempt: its epoch),
 //	        "l" id u64 (logs of an attempt), "d" text (files of a definition: its digest),
-//	        "f" sha (files of a folder: its list), "s" id kind (plan, secrets and inputs of a sweep)
+//	        "f" sha (files of a folder: its list), "s" id kind (plan, secrets and inputs of a sweep),
+//	        "u" text (finished uploads: their owner), "8" text (secrets of credentials: their user)
 //
 // The comments show the parts and, after them, the value. Keys that list something have no value: they are indexes.
 // TestKeys fixes the bytes.
@@ -120,6 +121,13 @@ const (
 	tagFolder       = '5' // 5 sha                                           Folder, of the list with that hash
 	tagReferenceOf  = 'H' // H holder sha                                    references by holder
 
+	// Uploads that can be resumed; from level 10.
+	tagUpload      = '6' // 6 text:id                                        Upload
+	tagOwnerUpload = '7' // 7 text:owner text:id                             uploads of one owner; the id
+
+	// Results that stay at their sites; from level 10.
+	tagStay = '?' // ? text:site id                                      jobs of whose results the site has a copy
+
 	// Provenance.
 	tagFragment     = 'f' // f id u64:epoch                                  FragmentRecord; deleted with its job
 	tagSiteFragment = 'g' // g text:site u64:number id u64:epoch             fragments by site; never deleted
@@ -151,6 +159,8 @@ const (
 	holderDefinition = 'd'
 	holderFolder     = 'f'
 	holderSweep      = 's'
+	holderUploads    = 'u'
+	holderUser       = '8'
 )
 
 // The kinds of tagSearch, with the texts of each.
@@ -363,6 +373,8 @@ func logHolder(id string, epoch uint64) holder {
 }
 
 func folderHolder(list string) holder { return holder(newKey(holderFolder).sha(list)) }
+
+func userHolder(name string) holder { return holder(newKey(holderUser).text(name)) }
 
 func definitionHolder(digest string) holder {
 	return holder(newKey(holderDefinition).text(digest))

@@ -30,6 +30,9 @@ func (t *tx) countJobOf(owner string, inputs []*command.Input, change int64) (by
 		}
 		seen[string(k)] = true
 		existed := t.get(k, owned)
+		if change > 0 && len(owned.Uploads) > 0 {
+			t.releaseUploaded(owner, in.Sha256, owned)
+		}
 		if owned.Jobs += change; owned.Jobs > 0 {
 			t.put(k, owned)
 		} else {

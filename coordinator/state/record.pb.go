@@ -73,7 +73,7 @@ func (x Migration_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Migration_Step.Descriptor instead.
 func (Migration_Step) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25, 0}
 }
 
 type OccurrenceRecord_Kind int32
@@ -125,7 +125,7 @@ func (x OccurrenceRecord_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OccurrenceRecord_Kind.Descriptor instead.
 func (OccurrenceRecord_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35, 0}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36, 0}
 }
 
 // Meta is written with every batch of commands, in the same transaction.
@@ -2358,7 +2358,8 @@ func (x *DraftUse) GetUsedUs() int64 {
 // OwnedInput counts the jobs of one owner that have a file or folder as input.
 type OwnedInput struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Jobs          int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`
+	Jobs          int64                  `protobuf:"varint,1,opt,name=jobs,proto3" json:"jobs,omitempty"`        // the uploads together count as one
+	Uploads       []string               `protobuf:"bytes,320,rep,name=uploads,proto3" json:"uploads,omitempty"` // ids of those that keep the file until a job or sweep has it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2400,6 +2401,114 @@ func (x *OwnedInput) GetJobs() int64 {
 	return 0
 }
 
+func (x *OwnedInput) GetUploads() []string {
+	if x != nil {
+		return x.Uploads
+	}
+	return nil
+}
+
+// Upload is a file that a user sends in pieces; see apply_uploads.go.
+type Upload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"` // that keeps the bytes until all have arrived
+	Size          int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Metadata      string                 `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"` // the header Upload-Metadata of tus
+	Sha256        string                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`     // empty until it is finished
+	CreatedUs     int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,8,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Upload) Reset() {
+	*x = Upload{}
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Upload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Upload) ProtoMessage() {}
+
+func (x *Upload) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Upload.ProtoReflect.Descriptor instead.
+func (*Upload) Descriptor() ([]byte, []int) {
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *Upload) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Upload) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Upload) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Upload) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Upload) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
+func (x *Upload) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *Upload) GetCreatedUs() int64 {
+	if x != nil {
+		return x.CreatedUs
+	}
+	return 0
+}
+
+func (x *Upload) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
 // Migration is the progress of converting the records from before level 5. A newer cluster has none.
 type Migration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2413,7 +2522,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2534,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[24]
+	mi := &file_coordinator_state_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2547,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{24}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Migration) GetStep() Migration_Step {
@@ -2480,7 +2589,7 @@ type LastBackup struct {
 
 func (x *LastBackup) Reset() {
 	*x = LastBackup{}
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2492,7 +2601,7 @@ func (x *LastBackup) String() string {
 func (*LastBackup) ProtoMessage() {}
 
 func (x *LastBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[25]
+	mi := &file_coordinator_state_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2505,7 +2614,7 @@ func (x *LastBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastBackup.ProtoReflect.Descriptor instead.
 func (*LastBackup) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{25}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LastBackup) GetTimeUs() int64 {
@@ -2539,6 +2648,7 @@ type Site struct {
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
 	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
+	ExposedKey     []byte                 `protobuf:"bytes,340,opt,name=exposed_key,json=exposedKey,proto3" json:"exposed_key,omitempty"`         // a public key whose private part jobs could get; from level 10
 	// These are from level 9.
 	Downtimes        []*command.Downtime `protobuf:"bytes,280,rep,name=downtimes,proto3" json:"downtimes,omitempty"`                        // by start; some may have ended
 	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
@@ -2550,7 +2660,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2672,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[26]
+	mi := &file_coordinator_state_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2685,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{26}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Site) GetName() string {
@@ -2683,6 +2793,13 @@ func (x *Site) GetRemovedUs() int64 {
 	return 0
 }
 
+func (x *Site) GetExposedKey() []byte {
+	if x != nil {
+		return x.ExposedKey
+	}
+	return nil
+}
+
 func (x *Site) GetDowntimes() []*command.Downtime {
 	if x != nil {
 		return x.Downtimes
@@ -2726,7 +2843,7 @@ type SiteTest struct {
 
 func (x *SiteTest) Reset() {
 	*x = SiteTest{}
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2855,7 @@ func (x *SiteTest) String() string {
 func (*SiteTest) ProtoMessage() {}
 
 func (x *SiteTest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[27]
+	mi := &file_coordinator_state_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2868,7 @@ func (x *SiteTest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteTest.ProtoReflect.Descriptor instead.
 func (*SiteTest) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{27}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SiteTest) GetSite() string {
@@ -2813,7 +2930,7 @@ type TestRun struct {
 
 func (x *TestRun) Reset() {
 	*x = TestRun{}
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2825,7 +2942,7 @@ func (x *TestRun) String() string {
 func (*TestRun) ProtoMessage() {}
 
 func (x *TestRun) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[28]
+	mi := &file_coordinator_state_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2838,7 +2955,7 @@ func (x *TestRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestRun.ProtoReflect.Descriptor instead.
 func (*TestRun) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TestRun) GetVersion() string {
@@ -2910,7 +3027,7 @@ type SiteDay struct {
 
 func (x *SiteDay) Reset() {
 	*x = SiteDay{}
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3039,7 @@ func (x *SiteDay) String() string {
 func (*SiteDay) ProtoMessage() {}
 
 func (x *SiteDay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[29]
+	mi := &file_coordinator_state_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3052,7 @@ func (x *SiteDay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteDay.ProtoReflect.Descriptor instead.
 func (*SiteDay) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SiteDay) GetHour() int64 {
@@ -2980,7 +3097,7 @@ type ClosedDefinition struct {
 
 func (x *ClosedDefinition) Reset() {
 	*x = ClosedDefinition{}
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2992,7 +3109,7 @@ func (x *ClosedDefinition) String() string {
 func (*ClosedDefinition) ProtoMessage() {}
 
 func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[30]
+	mi := &file_coordinator_state_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3005,7 +3122,7 @@ func (x *ClosedDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedDefinition.ProtoReflect.Descriptor instead.
 func (*ClosedDefinition) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ClosedDefinition) GetName() string {
@@ -3048,13 +3165,14 @@ type Content struct {
 	Size          int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
 	ZeroSinceUs   int64                  `protobuf:"varint,2,opt,name=zero_since_us,json=zeroSinceUs,proto3" json:"zero_since_us,omitempty"` // since when it has no reference; 0 while it has one
 	Refs          int64                  `protobuf:"varint,3,opt,name=refs,proto3" json:"refs,omitempty"`                                    // number of holders
+	AtSite        bool                   `protobuf:"varint,360,opt,name=at_site,json=atSite,proto3" json:"at_site,omitempty"`                // only a site has the file, and only that site vouches for hash and size
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3184,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[31]
+	mi := &file_coordinator_state_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3197,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Content) GetSize() int64 {
@@ -3103,6 +3221,13 @@ func (x *Content) GetRefs() int64 {
 	return 0
 }
 
+func (x *Content) GetAtSite() bool {
+	if x != nil {
+		return x.AtSite
+	}
+	return false
+}
+
 // Folder says how many of its files the list of a folder holds.
 type Folder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3114,7 +3239,7 @@ type Folder struct {
 
 func (x *Folder) Reset() {
 	*x = Folder{}
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3251,7 @@ func (x *Folder) String() string {
 func (*Folder) ProtoMessage() {}
 
 func (x *Folder) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[32]
+	mi := &file_coordinator_state_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3264,7 @@ func (x *Folder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Folder.ProtoReflect.Descriptor instead.
 func (*Folder) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Folder) GetParts() int32 {
@@ -3168,7 +3293,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3180,7 +3305,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[33]
+	mi := &file_coordinator_state_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3193,7 +3318,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Request) GetHash() []byte {
@@ -3230,7 +3355,7 @@ type FragmentRecord struct {
 
 func (x *FragmentRecord) Reset() {
 	*x = FragmentRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3367,7 @@ func (x *FragmentRecord) String() string {
 func (*FragmentRecord) ProtoMessage() {}
 
 func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[34]
+	mi := &file_coordinator_state_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3380,7 @@ func (x *FragmentRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentRecord.ProtoReflect.Descriptor instead.
 func (*FragmentRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FragmentRecord) GetSite() string {
@@ -3309,7 +3434,7 @@ type OccurrenceRecord struct {
 
 func (x *OccurrenceRecord) Reset() {
 	*x = OccurrenceRecord{}
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3321,7 +3446,7 @@ func (x *OccurrenceRecord) String() string {
 func (*OccurrenceRecord) ProtoMessage() {}
 
 func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[35]
+	mi := &file_coordinator_state_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3334,7 +3459,7 @@ func (x *OccurrenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OccurrenceRecord.ProtoReflect.Descriptor instead.
 func (*OccurrenceRecord) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *OccurrenceRecord) GetKind() OccurrenceRecord_Kind {
@@ -3403,7 +3528,7 @@ type Retraction struct {
 
 func (x *Retraction) Reset() {
 	*x = Retraction{}
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3540,7 @@ func (x *Retraction) String() string {
 func (*Retraction) ProtoMessage() {}
 
 func (x *Retraction) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[36]
+	mi := &file_coordinator_state_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3553,7 @@ func (x *Retraction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retraction.ProtoReflect.Descriptor instead.
 func (*Retraction) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Retraction) GetEntity() string {
@@ -3508,13 +3633,14 @@ type User struct {
 	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
 	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
 	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 9
+	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 10
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3652,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[37]
+	mi := &file_coordinator_state_record_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3665,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *User) GetName() string {
@@ -3675,6 +3801,13 @@ func (x *User) GetRemovedUs() int64 {
 	return 0
 }
 
+func (x *User) GetCredentials() []*command.Credential {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
 // Invitation is a secret with which a user can set a password once.
 type Invitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3686,7 +3819,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3698,7 +3831,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[38]
+	mi := &file_coordinator_state_record_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3711,7 +3844,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3745,7 +3878,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3757,7 +3890,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[39]
+	mi := &file_coordinator_state_record_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3770,7 +3903,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Group) GetName() string {
@@ -3858,7 +3991,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3870,7 +4003,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[40]
+	mi := &file_coordinator_state_record_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3883,7 +4016,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Token) GetId() string {
@@ -3989,7 +4122,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +4134,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[41]
+	mi := &file_coordinator_state_record_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +4147,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Session) GetMethod() string {
@@ -4052,7 +4185,7 @@ type Access struct {
 
 func (x *Access) Reset() {
 	*x = Access{}
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4197,7 @@ func (x *Access) String() string {
 func (*Access) ProtoMessage() {}
 
 func (x *Access) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[42]
+	mi := &file_coordinator_state_record_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4210,7 @@ func (x *Access) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Access.ProtoReflect.Descriptor instead.
 func (*Access) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Access) GetKind() command.SetAccess_Kind {
@@ -4123,6 +4256,7 @@ type Usage struct {
 	Bytes           int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                            // of inputs, results and definitions
 	DefinitionBytes int64                  `protobuf:"varint,5,opt,name=definition_bytes,json=definitionBytes,proto3" json:"definition_bytes,omitempty"` // the part of bytes for files of definitions
 	CoreSeconds     int64                  `protobuf:"varint,3,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // cores times run time, halved at the end of each week
+	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                      // records of Upload
 	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                              // in which core_seconds was changed last; see weekOf
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -4130,7 +4264,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4142,7 +4276,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[43]
+	mi := &file_coordinator_state_record_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4155,7 +4289,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Usage) GetJobs() int64 {
@@ -4193,6 +4327,13 @@ func (x *Usage) GetCoreSeconds() int64 {
 	return 0
 }
 
+func (x *Usage) GetUploads() int64 {
+	if x != nil {
+		return x.Uploads
+	}
+	return 0
+}
+
 func (x *Usage) GetWeek() int64 {
 	if x != nil {
 		return x.Week
@@ -4218,7 +4359,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4371,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[44]
+	mi := &file_coordinator_state_record_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4384,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -4322,7 +4463,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4475,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[45]
+	mi := &file_coordinator_state_record_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4488,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Sharing) GetUsers() []string {
@@ -4385,7 +4526,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4538,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[46]
+	mi := &file_coordinator_state_record_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4551,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Link) GetId() string {
@@ -4460,7 +4601,7 @@ type EndedJobs struct {
 
 func (x *EndedJobs) Reset() {
 	*x = EndedJobs{}
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4472,7 +4613,7 @@ func (x *EndedJobs) String() string {
 func (*EndedJobs) ProtoMessage() {}
 
 func (x *EndedJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[47]
+	mi := &file_coordinator_state_record_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4485,7 +4626,7 @@ func (x *EndedJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedJobs.ProtoReflect.Descriptor instead.
 func (*EndedJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *EndedJobs) GetOwner() string {
@@ -4547,7 +4688,7 @@ type Sweep struct {
 
 func (x *Sweep) Reset() {
 	*x = Sweep{}
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4559,7 +4700,7 @@ func (x *Sweep) String() string {
 func (*Sweep) ProtoMessage() {}
 
 func (x *Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[48]
+	mi := &file_coordinator_state_record_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4572,7 +4713,7 @@ func (x *Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sweep.ProtoReflect.Descriptor instead.
 func (*Sweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Sweep) GetId() string {
@@ -4793,7 +4934,7 @@ type RowCounts struct {
 
 func (x *RowCounts) Reset() {
 	*x = RowCounts{}
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4805,7 +4946,7 @@ func (x *RowCounts) String() string {
 func (*RowCounts) ProtoMessage() {}
 
 func (x *RowCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[49]
+	mi := &file_coordinator_state_record_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4818,7 +4959,7 @@ func (x *RowCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCounts.ProtoReflect.Descriptor instead.
 func (*RowCounts) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RowCounts) GetQueued() uint32 {
@@ -4876,7 +5017,7 @@ type SweepPass struct {
 
 func (x *SweepPass) Reset() {
 	*x = SweepPass{}
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4888,7 +5029,7 @@ func (x *SweepPass) String() string {
 func (*SweepPass) ProtoMessage() {}
 
 func (x *SweepPass) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[50]
+	mi := &file_coordinator_state_record_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4901,7 +5042,7 @@ func (x *SweepPass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepPass.ProtoReflect.Descriptor instead.
 func (*SweepPass) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SweepPass) GetNext() string {
@@ -4950,7 +5091,7 @@ type SweepRow struct {
 
 func (x *SweepRow) Reset() {
 	*x = SweepRow{}
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4962,7 +5103,7 @@ func (x *SweepRow) String() string {
 func (*SweepRow) ProtoMessage() {}
 
 func (x *SweepRow) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_state_record_proto_msgTypes[51]
+	mi := &file_coordinator_state_record_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4975,7 +5116,7 @@ func (x *SweepRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SweepRow.ProtoReflect.Descriptor instead.
 func (*SweepRow) Descriptor() ([]byte, []int) {
-	return file_coordinator_state_record_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_state_record_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SweepRow) GetIndex() uint32 {
@@ -5276,10 +5417,22 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\rdeleted_draft\x18\x02 \x01(\x05R\fdeletedDraft\x12#\n" +
 	"\rfreed_aliases\x18\x03 \x03(\tR\ffreedAliases\"#\n" +
 	"\bDraftUse\x12\x17\n" +
-	"\aused_us\x18\x01 \x01(\x03R\x06usedUs\" \n" +
+	"\aused_us\x18\x01 \x01(\x03R\x06usedUs\";\n" +
 	"\n" +
 	"OwnedInput\x12\x12\n" +
-	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"\xd0\x01\n" +
+	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
+	"\auploads\x18\xc0\x02 \x03(\tR\auploads\"\xc8\x01\n" +
+	"\x06Upload\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1a\n" +
+	"\bmetadata\x18\x05 \x01(\tR\bmetadata\x12\x16\n" +
+	"\x06sha256\x18\x06 \x01(\tR\x06sha256\x12\x1d\n" +
+	"\n" +
+	"created_us\x18\a \x01(\x03R\tcreatedUs\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\b \x01(\x03R\texpiresUs\"\xd0\x01\n" +
 	"\tMigration\x124\n" +
 	"\x04step\x18\x01 \x01(\x0e2 .consort.state.v1.Migration.StepR\x04step\x12\x19\n" +
 	"\bnext_key\x18\x02 \x01(\fR\anextKey\x12\x19\n" +
@@ -5294,7 +5447,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"LastBackup\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12#\n" +
-	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xb9\x05\n" +
+	"\rmissing_files\x18\x02 \x01(\x03R\fmissingFiles\"\xdb\x05\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12!\n" +
@@ -5316,7 +5469,9 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tclosed_us\x18\f \x01(\x03R\bclosedUs\x12%\n" +
 	"\x0eclosed_message\x18\r \x01(\tR\rclosedMessage\x12\x1e\n" +
 	"\n" +
-	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12;\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12 \n" +
+	"\vexposed_key\x18\xd4\x02 \x01(\fR\n" +
+	"exposedKey\x12;\n" +
 	"\tdowntimes\x18\x98\x02 \x03(\v2\x1c.consort.command.v1.DowntimeR\tdowntimes\x12\"\n" +
 	"\ffailed_tests\x18\x99\x02 \x03(\tR\vfailedTests\x12(\n" +
 	"\x0fdiffering_tests\x18\x9a\x02 \x03(\tR\x0edifferingTests\x12-\n" +
@@ -5351,11 +5506,12 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x1f\n" +
 	"\vby_operator\x18\x04 \x01(\bR\n" +
 	"byOperator\x12\x19\n" +
-	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"U\n" +
+	"\aremoved\x18\xac\x02 \x01(\bR\aremoved\"o\n" +
 	"\aContent\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\"\n" +
 	"\rzero_since_us\x18\x02 \x01(\x03R\vzeroSinceUs\x12\x12\n" +
-	"\x04refs\x18\x03 \x01(\x03R\x04refs\":\n" +
+	"\x04refs\x18\x03 \x01(\x03R\x04refs\x12\x18\n" +
+	"\aat_site\x18\xe8\x02 \x01(\bR\x06atSite\":\n" +
 	"\x06Folder\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"j\n" +
@@ -5393,7 +5549,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
 	"\fwithdrawn_us\x18\x06 \x01(\x03R\vwithdrawnUs\x12!\n" +
 	"\fwithdrawn_by\x18\a \x01(\tR\vwithdrawnBy\x124\n" +
-	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xfc\x04\n" +
+	"\x06former\x18\b \x03(\v2\x1c.consort.state.v1.RetractionR\x06former\"\xbf\x05\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tfull_name\x18\x02 \x01(\tR\bfullName\x12\x14\n" +
@@ -5419,7 +5575,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vapplication\x18\xc8\x01 \x01(\tR\vapplication\x127\n" +
 	"\x06former\x18\xd2\x01 \x01(\v2\x1e.consort.command.v1.FormerUserR\x06former\x12\x1e\n" +
 	"\n" +
-	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\"C\n" +
+	"removed_us\x18\xac\x02 \x01(\x03R\tremovedUs\x12A\n" +
+	"\vcredentials\x18\xd4\x02 \x03(\v2\x1e.consort.command.v1.CredentialR\vcredentials\"C\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -5465,13 +5622,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x14\n" +
-	"\x05sites\x18\x05 \x03(\tR\x05sites\"\xae\x01\n" +
+	"\x05sites\x18\x05 \x03(\tR\x05sites\"\xc9\x01\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12)\n" +
 	"\x10definition_bytes\x18\x05 \x01(\x03R\x0fdefinitionBytes\x12!\n" +
-	"\fcore_seconds\x18\x03 \x01(\x03R\vcoreSeconds\x12\x12\n" +
+	"\fcore_seconds\x18\x03 \x01(\x03R\vcoreSeconds\x12\x19\n" +
+	"\auploads\x18\xc0\x02 \x01(\x03R\auploads\x12\x12\n" +
 	"\x04week\x18\x04 \x01(\x03R\x04week\"\xd3\x01\n" +
 	"\n" +
 	"AuditEntry\x12\x17\n" +
@@ -5578,7 +5736,7 @@ func file_coordinator_state_record_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_state_record_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_coordinator_state_record_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_coordinator_state_record_proto_goTypes = []any{
 	(Migration_Step)(0),                     // 0: consort.state.v1.Migration.Step
 	(OccurrenceRecord_Kind)(0),              // 1: consort.state.v1.OccurrenceRecord.Kind
@@ -5606,110 +5764,113 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*DefinitionName)(nil),                  // 23: consort.state.v1.DefinitionName
 	(*DraftUse)(nil),                        // 24: consort.state.v1.DraftUse
 	(*OwnedInput)(nil),                      // 25: consort.state.v1.OwnedInput
-	(*Migration)(nil),                       // 26: consort.state.v1.Migration
-	(*LastBackup)(nil),                      // 27: consort.state.v1.LastBackup
-	(*Site)(nil),                            // 28: consort.state.v1.Site
-	(*SiteTest)(nil),                        // 29: consort.state.v1.SiteTest
-	(*TestRun)(nil),                         // 30: consort.state.v1.TestRun
-	(*SiteDay)(nil),                         // 31: consort.state.v1.SiteDay
-	(*ClosedDefinition)(nil),                // 32: consort.state.v1.ClosedDefinition
-	(*Content)(nil),                         // 33: consort.state.v1.Content
-	(*Folder)(nil),                          // 34: consort.state.v1.Folder
-	(*Request)(nil),                         // 35: consort.state.v1.Request
-	(*FragmentRecord)(nil),                  // 36: consort.state.v1.FragmentRecord
-	(*OccurrenceRecord)(nil),                // 37: consort.state.v1.OccurrenceRecord
-	(*Retraction)(nil),                      // 38: consort.state.v1.Retraction
-	(*User)(nil),                            // 39: consort.state.v1.User
-	(*Invitation)(nil),                      // 40: consort.state.v1.Invitation
-	(*Group)(nil),                           // 41: consort.state.v1.Group
-	(*Token)(nil),                           // 42: consort.state.v1.Token
-	(*Session)(nil),                         // 43: consort.state.v1.Session
-	(*Access)(nil),                          // 44: consort.state.v1.Access
-	(*Usage)(nil),                           // 45: consort.state.v1.Usage
-	(*AuditEntry)(nil),                      // 46: consort.state.v1.AuditEntry
-	(*Sharing)(nil),                         // 47: consort.state.v1.Sharing
-	(*Link)(nil),                            // 48: consort.state.v1.Link
-	(*EndedJobs)(nil),                       // 49: consort.state.v1.EndedJobs
-	(*Sweep)(nil),                           // 50: consort.state.v1.Sweep
-	(*RowCounts)(nil),                       // 51: consort.state.v1.RowCounts
-	(*SweepPass)(nil),                       // 52: consort.state.v1.SweepPass
-	(*SweepRow)(nil),                        // 53: consort.state.v1.SweepRow
-	(*command.FeatureLevel)(nil),            // 54: consort.command.v1.FeatureLevel
-	(*command.Node)(nil),                    // 55: consort.command.v1.Node
-	(*command.Comparison)(nil),              // 56: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 57: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 58: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 59: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 60: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 61: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 62: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 63: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 64: consort.command.v1.Energy
-	(*command.File)(nil),                    // 65: consort.command.v1.File
-	(*command.Output)(nil),                  // 66: consort.command.v1.Output
-	(*command.Value)(nil),                   // 67: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 68: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 69: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 70: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 71: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 72: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 73: consort.command.v1.FormerUser
-	(command.SetAccess_Kind)(0),             // 74: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 75: consort.command.v1.ShareJob
+	(*Upload)(nil),                          // 26: consort.state.v1.Upload
+	(*Migration)(nil),                       // 27: consort.state.v1.Migration
+	(*LastBackup)(nil),                      // 28: consort.state.v1.LastBackup
+	(*Site)(nil),                            // 29: consort.state.v1.Site
+	(*SiteTest)(nil),                        // 30: consort.state.v1.SiteTest
+	(*TestRun)(nil),                         // 31: consort.state.v1.TestRun
+	(*SiteDay)(nil),                         // 32: consort.state.v1.SiteDay
+	(*ClosedDefinition)(nil),                // 33: consort.state.v1.ClosedDefinition
+	(*Content)(nil),                         // 34: consort.state.v1.Content
+	(*Folder)(nil),                          // 35: consort.state.v1.Folder
+	(*Request)(nil),                         // 36: consort.state.v1.Request
+	(*FragmentRecord)(nil),                  // 37: consort.state.v1.FragmentRecord
+	(*OccurrenceRecord)(nil),                // 38: consort.state.v1.OccurrenceRecord
+	(*Retraction)(nil),                      // 39: consort.state.v1.Retraction
+	(*User)(nil),                            // 40: consort.state.v1.User
+	(*Invitation)(nil),                      // 41: consort.state.v1.Invitation
+	(*Group)(nil),                           // 42: consort.state.v1.Group
+	(*Token)(nil),                           // 43: consort.state.v1.Token
+	(*Session)(nil),                         // 44: consort.state.v1.Session
+	(*Access)(nil),                          // 45: consort.state.v1.Access
+	(*Usage)(nil),                           // 46: consort.state.v1.Usage
+	(*AuditEntry)(nil),                      // 47: consort.state.v1.AuditEntry
+	(*Sharing)(nil),                         // 48: consort.state.v1.Sharing
+	(*Link)(nil),                            // 49: consort.state.v1.Link
+	(*EndedJobs)(nil),                       // 50: consort.state.v1.EndedJobs
+	(*Sweep)(nil),                           // 51: consort.state.v1.Sweep
+	(*RowCounts)(nil),                       // 52: consort.state.v1.RowCounts
+	(*SweepPass)(nil),                       // 53: consort.state.v1.SweepPass
+	(*SweepRow)(nil),                        // 54: consort.state.v1.SweepRow
+	(*command.FeatureLevel)(nil),            // 55: consort.command.v1.FeatureLevel
+	(*command.Node)(nil),                    // 56: consort.command.v1.Node
+	(*command.Comparison)(nil),              // 57: consort.command.v1.Comparison
+	(*command.Input)(nil),                   // 58: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 59: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 60: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 61: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 62: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 63: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 64: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 65: consort.command.v1.Energy
+	(*command.File)(nil),                    // 66: consort.command.v1.File
+	(*command.Output)(nil),                  // 67: consort.command.v1.Output
+	(*command.Value)(nil),                   // 68: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 69: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 70: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 71: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 72: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 73: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 74: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 75: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 76: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 77: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
-	54, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
-	55, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
+	55, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
+	56, // 1: consort.state.v1.Nodes.nodes:type_name -> consort.command.v1.Node
 	4,  // 2: consort.state.v1.Nodes.invitations:type_name -> consort.state.v1.NodeInvitation
-	56, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
+	57, // 3: consort.state.v1.Nodes.comparison:type_name -> consort.command.v1.Comparison
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
-	47, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
+	48, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	57, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	58, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	57, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	59, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	60, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	58, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	59, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	58, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	60, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	61, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
 	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	61, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	57, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	62, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	57, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	63, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	62, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	58, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	63, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	58, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	64, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
 	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	64, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	65, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	66, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	67, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	68, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	58, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	69, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	65, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	66, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	67, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	68, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	69, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	59, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	70, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
 	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	64, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	70, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	30, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	30, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	30, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	71, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	72, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	65, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	71, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	31, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	31, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	31, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	72, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	73, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
 	1,  // 34: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	38, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	40, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	73, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	19, // 38: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	43, // 39: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	74, // 40: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	48, // 41: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	65, // 42: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	51, // 43: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	52, // 44: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	47, // 45: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	75, // 46: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	39, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	41, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	74, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	75, // 38: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 39: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	44, // 40: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	76, // 41: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	49, // 42: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	66, // 43: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	52, // 44: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	53, // 45: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	48, // 46: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	77, // 47: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -5717,14 +5878,14 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
-	file_coordinator_state_record_proto_msgTypes[48].OneofWrappers = []any{}
+	file_coordinator_state_record_proto_msgTypes[49].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_state_record_proto_rawDesc), len(file_coordinator_state_record_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   52,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

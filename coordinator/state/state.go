@@ -61,6 +61,7 @@ const (
 	FileEvent    // a stored file has a new reference
 	SweepEvent   // a sweep or one of its rows
 	AttemptEvent // an attempt has ended
+	StayEvent    // a result that has stayed at the site of the event
 )
 
 // Event reports that a record changed. It is published when the change can be read.

@@ -8,7 +8,7 @@ import (
 )
 
 // EachUsedFile calls fn for the files with references, in the order of their SHA-256, until it returns false. It begins
-// after a SHA-256, or with the first file if that is "".
+// after a SHA-256, or with the first file if that is "". It leaves out those that only a site has.
 func (v *View) EachUsedFile(after string, fn func(sha string, size int64) (more bool)) error {
 	var start key
 	if after != "" {
@@ -19,7 +19,7 @@ func (v *View) EachUsedFile(after string, fn func(sha string, size int64) (more 
 		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, &c) }); err != nil {
 			return false, corruptRecord(item.Key(), err)
 		}
-		return c.Refs == 0 || fn(hexSHA(item.Key()[1:]), c.Size), nil
+		return c.Refs == 0 || c.AtSite || fn(hexSHA(item.Key()[1:]), c.Size), nil
 	})
 }
 

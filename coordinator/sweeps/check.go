@@ -72,7 +72,7 @@ func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Pro
 		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	maps.Copy(request.Parameters, c.secrets)
-	request.For, request.Late = c.existing, c.existing != ""
+	request.For, request.Late, request.UploadsByHash = c.existing, c.existing != "", true
 	problems := c.missing(r)
 
 	if c.hasChecked { // finding the results of other jobs takes time, and the answer would be the same

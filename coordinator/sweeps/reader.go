@@ -169,7 +169,7 @@ func (r *reader) input(place, text string) item {
 
 func checkFile(f userapi.SweepFile) error {
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 || f.Size > jobs.MaxUploadSize {
-		return fmt.Errorf("a file needs a SHA-256 and a size of at most %d GiB", jobs.MaxUploadSize>>30)
+		return fmt.Errorf("a file needs a SHA-256 and a size of at most %d TiB", jobs.MaxUploadSize>>40)
 	}
 	return nil
 }

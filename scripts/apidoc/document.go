@@ -146,6 +146,8 @@ func bodyContent(r *route.Route, t *types) object {
 		}
 	case route.FilesByPath:
 		content["multipart/form-data"] = object{"schema": form}
+	case route.PieceOfFile:
+		content[userapi.PieceType] = object{"schema": file}
 	case route.OneFile:
 		content["application/octet-stream"] = object{"schema": file}
 	}
@@ -156,6 +158,7 @@ var filesText = map[string]string{
 	route.FilesOfJob: "With files, a multipart form: the JSON in the part " + userapi.RequestPart +
 		", then a part for each file, named as its input.",
 	route.FilesByPath: "A multipart form with a part for each file, named by its path.",
+	route.PieceOfFile: "The bytes, as " + userapi.PieceType + ".",
 	route.OneFile:     "The bytes of the file.",
 }
 

@@ -43,6 +43,7 @@ var sections = []section{
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
+	{"upload", "a resumable upload of 8 GiB, compared with a plain one with SHA-256 and fsync", measureUpload},
 	{"results", "a job with 50,000 output files, and their download, compared with their zip file", measureResults},
 	{"sweeps", "submit, table and page of sweeps with 10,000 and 100,000 rows, and the steps of a chain", measureSweeps},
 	{"cluster", "creates and reads of jobs with three nodes", measureCluster},
@@ -63,6 +64,10 @@ func main() {
 func run() error {
 	if len(os.Args) == 3 && os.Args[1] == plainCommand {
 		return servePlain([]byte(os.Args[2]))
+	}
+
+	if len(os.Args) == 2 && os.Args[1] == receiveCommand {
+		return receivePlain()
 	}
 
 	b := &bench{}

@@ -21,7 +21,7 @@ play("names, parameters, logs and results of a hostile job", async (open) => {
     await waitFor(await submit("hostile", fields), "COMPLETED"),
     await waitFor(await submit("hostile", { ...fields, fail: "true" }), "ERROR"),
   ];
-  const page = await open({ path: "/" });
+  const page = await open({ path: "/", expected: /is sandboxed/ }); // about the script that the test adds to each frame
   await page.getByRole("link", { name: "<script>alert('title')</script>" }).first().waitFor();
   for (const path of [
     "/codes/hostile", `/codes/hostile?from=${jobs[0].id}`, `/codes/hostile?text=${encodeURIComponent(vector)}`,
@@ -29,7 +29,7 @@ play("names, parameters, logs and results of a hostile job", async (open) => {
     ...jobs.flatMap((job) => [job.path, `${job.path}?log=stdout`, `${job.path}?log=stderr&find=%3C`]),
   ]) {
     await page.goto(path);
-    const foreign = page.locator("script:not([src]), [onerror], [onload], iframe, a[href^='javascript:']");
+    const foreign = page.locator("script:not([src]), [onerror], [onload], iframe:not([sandbox='']), a[href^='javascript:']");
     assert.equal(await foreign.count(), 0, `${path} contains HTML of the job`);
     assert.ok(await page.locator("main").isVisible(), `${path} is hidden by a style of the job`);
   }

@@ -17,7 +17,7 @@ func (in *Input) textParameter() *Parameter {
 		Name: in.Name, Type: String, Title: in.Title, Description: in.Description, Group: "common",
 		Multiplicity: Multiplicity{0, 1},
 	}
-	if in.Default != "" && in.IsText(ParseReference(in.Default)) {
+	if in.Default != "" && in.IsText(in.ParseReference(in.Default)) {
 		p.Default = []string{in.Default}
 	}
 	return p
@@ -25,7 +25,8 @@ func (in *Input) textParameter() *Parameter {
 
 // textOf returns the text among what was sent for an input. Several texts become one, with blanks between them.
 func (in *Input) textOf(given []string) []string {
-	texts := slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "" || !in.IsText(ParseReference(s)) })
+	isNoText := func(s string) bool { return s == "" || !in.IsText(in.ParseReference(s)) }
+	texts := slices.DeleteFunc(slices.Clone(given), isNoText)
 	if len(texts) == 0 {
 		return nil
 	}

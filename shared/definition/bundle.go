@@ -211,6 +211,13 @@ func (l *lint) newBundle(d *Definition, files map[string]File) (*Bundle, error) 
 			l.add("run.script", "%s %s", d.Run.Script, firstLineProblem(start))
 		}
 	}
+	for i, in := range d.Inputs {
+		if example, ok := files[in.Example]; ok {
+			if err := l.checkExampleFile(fmt.Sprintf("input[%d].example", i), &in, example); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if err := l.checkLineEnds(d, files); err != nil {
 		return nil, err
 	}

@@ -239,8 +239,8 @@ const InputPrefix = "input:"
 var resultPattern = regexp.MustCompile(
 	`^` + ResultScheme + `([a-z0-9]+)/((?:` + InputPrefix + `)?[A-Za-z][A-Za-z0-9_]{0,63})(?:/(.+))?$`)
 
-// ParseReference parses the text that a user gave for an input: "consort:<job>/<result or input>", or an http, https or
-// ftp URL. Any other text is an id. Blanks around a reference are removed, and those in a URL are encoded.
+// ParseReference parses the text that a user gave for an input: "consort:<job>/<result or input>", or an http, https,
+// ftp or s3 URL. Any other text is an id. Blanks around a reference are removed, and those in a URL are encoded.
 func ParseReference(s string) Reference {
 	trimmed := usertext.Trim(s)
 	lower := strings.ToLower(trimmed)
@@ -252,7 +252,8 @@ func ParseReference(s string) Reference {
 		return Reference{Kind: FromJob, Ref: trimmed}
 	case strings.HasPrefix(trimmed, SweepScheme):
 		return Reference{Kind: FromJob, Ref: trimmed}
-	case strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "ftp://"):
+	case strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "ftp://"),
+		strings.HasPrefix(lower, s3Scheme):
 		if url, err := value.ParseURI(s); err == nil {
 			s = url
 		}
@@ -327,7 +328,7 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 		if in.Default == "" {
 			return nil, nil
 		}
-		return &InputValue{Name: in.Name, References: []Reference{ParseReference(in.Default)}, Default: true}, nil
+		return &InputValue{Name: in.Name, References: []Reference{in.ParseReference(in.Default)}, Default: true}, nil
 	}
 	if slices.ContainsFunc(given, func(r Reference) bool { return in.IsText(r) != in.IsText(given[0]) }) {
 		return nil, []Problem{{Name: in.Name, Why: "takes files or text, but not both"}}

@@ -16,6 +16,7 @@ const (
 	ClassPreempted     Class = "preempted"      // the batch system gave the node to another job
 	ClassLost          Class = "lost"           // the site was out of contact for too long, or has lost the job
 	ClassQuota         Class = "quota"          // a limit of the user, the definition or the site was reached
+	ClassCredential    Class = "credential"     // the user's login at an archive has expired or was refused
 	ClassRunLimit      Class = "run-limit"      // the code ran for longer than its run limit; the job becomes ABORTED
 )
 

@@ -72,6 +72,10 @@ type Definition struct {
 	NewSpellings bool `toml:"-" json:"-"`
 	// HasValuesKey is set if an output has the key "values" or "value", which programs before LevelReturns refuse.
 	HasValuesKey bool `toml:"-" json:"-"`
+	// HasInputKeys is set if the file has plain options, or a key of examples.go. Programs before LevelData refuse them.
+	HasInputKeys bool `toml:"-" json:"-"`
+	// HasStayKey is set if an output has the key "stay", which programs before LevelData refuse.
+	HasStayKey bool `toml:"-" json:"-"`
 	// FirstSpelling is set by WithFirstSpelling.
 	FirstSpelling bool `toml:"-" json:"-"`
 	// Ignored are unknown tables that the first release accepted. A definition with them loads; authors must remove them.
@@ -170,6 +174,10 @@ type Input struct {
 	From         []Source     `toml:"from" json:"from"`
 	URL          string       `toml:"url" json:"url,omitempty"`         // template for source "id", with {ID}
 	AsText       bool         `toml:"as_text" json:"as_text,omitempty"` // in place of URL: the code gets the id itself
+
+	Example string `toml:"example" json:"example,omitempty"` // one of Files
+	Edit    bool   `toml:"edit" json:"edit,omitempty"`       // forms have a text box for the file
+	Schema  string `toml:"schema" json:"schema,omitempty"`   // one of Files: a JSON Schema for the file
 }
 
 // InWorkFolder reports whether the files of the input are in the working directory itself, with plain names.
@@ -250,6 +258,7 @@ type Output struct {
 	TypeByEnding bool         `toml:"-" json:"type_by_ending,omitempty"` // ContentType is the default; see TypeOf
 	Multiplicity Multiplicity `toml:"multiplicity" json:"multiplicity"`
 	DerivedFrom  []string     `toml:"derived_from" json:"derived_from,omitzero"` // nil: every Main input
+	Stay         bool         `toml:"stay" json:"stay,omitempty"`                // it is not sent if its site has room
 
 	Values    bool            `toml:"values" json:"values,omitempty"` // the file has values that the code returns
 	Described []ReturnedValue `toml:"value" json:"value,omitempty"`

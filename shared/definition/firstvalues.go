@@ -130,7 +130,7 @@ func (l *lint) checkSpellings(d *Definition) {
 	check(firstSize, "resources.scratch", "", ".default", ".min", ".max")
 	for i, in := range d.Inputs {
 		check(firstSize, fmt.Sprintf("input[%d].max_size", i), "")
-		if ParseReference(in.Default).Ref != in.Default {
+		if in.ParseReference(in.Default).Ref != in.Default {
 			d.NewSpellings = true
 		}
 	}

@@ -23,13 +23,18 @@ const (
 	LevelImports = 6
 	// LevelTests adds [[test]].
 	LevelTests = 7
+	// LevelData adds the keys that needsData lists, s3:// addresses, and inputs that need a credential.
+	LevelData = 8
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelTests
+	KnownLevel = LevelData
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.needsData() || d.namesS3() {
+		return LevelData
+	}
 	if d.Tests != nil {
 		return LevelTests
 	}
@@ -53,6 +58,11 @@ func (d *Definition) Level() int {
 	return LevelFirst
 }
 
+// needsData reports whether the definition has a key or a form of LevelData.
+func (d *Definition) needsData() bool {
+	return d.HasInputKeys || d.HasStayKey
+}
+
 // needsImports reports whether the definition has a key or a form of LevelImports.
 func (d *Definition) needsImports() bool {
 	return d.Opus != nil ||
@@ -72,4 +82,13 @@ func (d *Definition) setsOnceReserved() bool {
 		_, isSet := d.Run.Environment[name]
 		return isSet
 	})
+}
+
+// ResourcesLevel returns the lowest level of an agent that accepts a job with these resources. Agents before LevelData
+// take the default of an open resource for its maximum.
+func (l Limits) ResourcesLevel(cores int, memoryBytes int64) int {
+	if l.OpenCores && cores > l.Cores.Default || l.OpenMemory && memoryBytes > int64(l.Memory.Default) {
+		return LevelData
+	}
+	return LevelFirst
 }

@@ -55,9 +55,12 @@ var typeByEnding = func() map[string]string {
 	return types
 }()
 
+// TypeByEnding returns the media type that the ending of a file stands for, or "".
+func TypeByEnding(file string) string { return typeByEnding[strings.ToLower(path.Ext(file))] }
+
 // TypeOf returns the media type of a file of the output: the declared one, or else that of the file's ending.
 func (o *Output) TypeOf(file string) string {
-	if known, ok := typeByEnding[strings.ToLower(path.Ext(file))]; ok && o.TypeByEnding {
+	if known := TypeByEnding(file); known != "" && o.TypeByEnding {
 		return known
 	}
 	return o.ContentType

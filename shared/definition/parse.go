@@ -38,16 +38,11 @@ type resourcesTOML struct {
 
 type parameterTOML struct {
 	Parameter
-	Default  any          `toml:"default"`
-	Min      any          `toml:"min"`
-	Max      any          `toml:"max"`
-	Options  []optionTOML `toml:"options"`
-	Required *bool        `toml:"required"`
-}
-
-type optionTOML struct {
-	Value any    `toml:"value"`
-	Title string `toml:"title"`
+	Default  any   `toml:"default"`
+	Min      any   `toml:"min"`
+	Max      any   `toml:"max"`
+	Options  []any `toml:"options"`
+	Required *bool `toml:"required"`
 }
 
 type inputTOML struct {
@@ -117,6 +112,7 @@ type lint struct {
 	warnings    []string // about the content of files
 
 	newSpellings bool // see Definition.NewSpellings
+	inputKeys    bool // see Definition.HasInputKeys
 }
 
 // add records a problem of the key at path, such as "parameter[2].unit".
@@ -134,6 +130,9 @@ func (l *lint) add(path, format string, args ...any) {
 func (l *lint) convert(doc *document) *Definition {
 	d := doc.Definition
 	d.Limits = l.parseLimits(&doc.Resources)
+	if d.Format >= 2 {
+		l.openLimits(&d.Limits)
+	}
 	l.fillDurations("duration", &d.Duration, time.Hour, 24*time.Hour)
 	l.fillDurations("retention", &d.Retention, 30*24*time.Hour, 365*24*time.Hour)
 	d.Retry = l.fillRetry(d.Retry)
@@ -148,7 +147,11 @@ func (l *lint) convert(doc *document) *Definition {
 
 	for i := range doc.Input {
 		d.Inputs = append(d.Inputs, newInput(&doc.Input[i]))
+		for _, key := range []string{"example", "edit", "schema"} {
+			l.inputKeys = l.inputKeys || l.where.Has(fmt.Sprintf("input[%d].%s", i, key))
+		}
 	}
+	d.HasInputKeys = l.inputKeys
 	d.Run = doc.Run.Run
 	d.Run.Command = l.convertCommand(doc.Run.Command)
 	if d.Run.Exit.OK == nil {
@@ -205,19 +208,35 @@ func (l *lint) parseLimits(doc *resourcesTOML) Limits {
 		return Range[int]{int(r.Default), int(r.Min), int(r.Max)}
 	}
 	size := func(key string, v any, lowest config.Size) Range[config.Size] {
-		r := l.parseRange("resources."+key, v, sizeText, int64(config.GiB), int64(lowest), int64(1024*config.TiB))
+		r := l.parseRange("resources."+key, v, sizeText, int64(config.GiB), int64(lowest), int64(maxSize))
 		return Range[config.Size]{config.Size(r.Default), config.Size(r.Min), config.Size(r.Max)}
 	}
 	return Limits{
 		Nodes:   count("nodes", doc.Nodes, 1, 1, 100_000),
 		Tasks:   count("tasks", doc.Tasks, 1, 1, 10_000_000),
-		Cores:   count("cores", doc.Cores, 1, 1, 4096),
+		Cores:   count("cores", doc.Cores, 1, 1, maxCores),
 		GPUs:    count("gpus", doc.GPUs, 0, 0, 1024),
 		Memory:  size("memory", doc.Memory, config.MiB),
 		Scratch: size("scratch", doc.Scratch, 0),
 		Network: doc.Network != nil && *doc.Network,
 
 		NoNetwork: doc.Network != nil && !*doc.Network,
+	}
+}
+
+// The most that a job can ask for.
+const (
+	maxCores = 4096
+	maxSize  = 1024 * config.TiB
+)
+
+// openLimits lets users raise cores and memory, unless they have a max.
+func (l *lint) openLimits(limits *Limits) {
+	if limits.OpenCores = !l.where.Has("resources.cores.max"); limits.OpenCores {
+		limits.Cores.Max = maxCores
+	}
+	if limits.OpenMemory = !l.where.Has("resources.memory.max"); limits.OpenMemory {
+		limits.Memory.Max = maxSize
 	}
 }
 
@@ -311,19 +330,7 @@ func (l *lint) convertParameter(path string, doc *parameterTOML) Parameter {
 	p.Max = json.Number(l.convertBound(path+".max", &p, doc.Max))
 
 	for i, o := range doc.Options {
-		key := fmt.Sprintf("%s.options[%d]", path, i)
-		if o.Value == nil {
-			l.add(key, "value must be set")
-			continue
-		}
-		text, err := l.scalarText(key+".value", p.Type, o.Value)
-		if s, ok := o.Value.(string); ok && p.Verbatim {
-			text, err = s, nil
-		}
-		if err != nil {
-			l.add(key+".value", "%v", err)
-		}
-		p.Options = append(p.Options, Option{text, o.Title})
+		l.addOption(fmt.Sprintf("%s.options[%d]", path, i), &p, o)
 	}
 
 	p.Required = doc.Required == nil && p.Multiplicity.Min > 0 || doc.Required != nil && *doc.Required
@@ -331,6 +338,44 @@ func (l *lint) convertParameter(path string, doc *parameterTOML) Parameter {
 		p.Required = false
 	}
 	return p
+}
+
+// addOption converts an option: a value, or a table of value and title.
+func (l *lint) addOption(path string, p *Parameter, v any) {
+	var o Option
+	if table, isTable := v.(map[string]any); isTable {
+		v = nil
+		for _, key := range sortedKeys(table) {
+			title, isText := table[key].(string)
+			switch name := strings.ToLower(key); { // the decoder of other tables ignores the case, too
+			case name == "value":
+				v = table[key]
+			case name != "title":
+				l.add(path+"."+key, "unknown key; allowed: value, title")
+			case !isText:
+				l.add(path+"."+key, "must be a string")
+			default:
+				o.Title = title
+			}
+		}
+		if v == nil {
+			l.add(path, "value must be set")
+			return
+		}
+		path += ".value"
+	} else {
+		l.inputKeys = true
+	}
+
+	var err error
+	o.Value, err = l.scalarText(path, p.Type, v)
+	if s, ok := v.(string); ok && p.Verbatim {
+		o.Value, err = s, nil
+	}
+	if err != nil {
+		l.add(path, "%v", err)
+	}
+	p.Options = append(p.Options, o)
 }
 
 // convertDefault converts the default of a parameter. It is one value, or a list if the parameter is an array or has

@@ -47,6 +47,15 @@ func (k ResourceKind) Limits(l Limits) (usual, least, most string) {
 	return k.format(r.Default), k.format(r.Min), k.format(r.Max)
 }
 
+// Allowed says for users what they can choose, such as "1 to 8".
+func (k ResourceKind) Allowed(l Limits) string {
+	_, least, most := k.Limits(l)
+	if k.Key == "cores" && l.OpenCores || k.Key == "memory" && l.OpenMemory {
+		return least + " or more, as far as a site allows"
+	}
+	return least + " to " + most
+}
+
 // IsFixed reports whether users cannot change the resource.
 func (k ResourceKind) IsFixed(l Limits) bool { return k.limits(l).Min >= k.limits(l).Max }
 

@@ -29,6 +29,9 @@ type Limits struct {
 	Network bool               `json:"network"`
 	// NoNetwork is set only by an explicit "network = false"; see Definition.CutsNetwork.
 	NoNetwork bool `json:"no_network,omitempty"`
+	// OpenCores and OpenMemory are set if the author has set no maximum, so that the policy of a site is the limit.
+	OpenCores  bool `json:"open_cores,omitempty"`
+	OpenMemory bool `json:"open_memory,omitempty"`
 }
 
 // CutsNetwork reports whether sites start the code without a network, where they can. Codes of format 1 keep it,

@@ -53,7 +53,10 @@ func (l *lint) checkReturned(d *Definition) {
 	for i, o := range d.Outputs {
 		path := fmt.Sprintf("output[%d]", i)
 		d.HasValuesKey = d.HasValuesKey || o.Values || o.Described != nil || l.where.Has(path+".values")
+		d.HasStayKey = d.HasStayKey || o.Stay || l.where.Has(path+".stay")
 		switch {
+		case o.Values && o.Stay:
+			l.add(path+".stay", "cannot be used with values = true, because the coordinators read the values")
 		case o.Values && o.Multiplicity.Many():
 			l.add(path+".values", "needs one file, so multiplicity must be 1 or 0..1")
 		case !o.Values && len(o.Described) > 0:

@@ -29,8 +29,17 @@ func TestLevelOfReturnedValues(t *testing.T) {
 	}
 }
 
+func TestLevelOfOutputsThatStay(t *testing.T) {
+	for _, key := range []string{"stay = true", "stay = false"} {
+		if got := withOutputs(t, "1", fitOutput+key).Level(); got != LevelData {
+			t.Errorf("with %q: got level %d, want %d", key, got, LevelData)
+		}
+	}
+}
+
 func TestWrongReturnedValues(t *testing.T) {
 	for keys, want := range map[string]string{
+		"values = true\nstay = true":                              "output[0].stay: cannot be used with values",
 		"value = [{ name = 'p' }]":                                ":10: output[0].value: needs values = true",
 		"values = true\nmultiplicity = '*'":                       ":10: output[0].values: needs one file",
 		"values = true\nvalue = [{ unit = 'd' }]":                 "output[0].value[0].name: must have 1 to 64",

@@ -29,3 +29,25 @@ func BareType(contentType string) string {
 	bare, _, _ := strings.Cut(contentType, ";")
 	return strings.ToLower(strings.TrimSpace(bare))
 }
+
+const s3Scheme = "s3://"
+
+// ParseReference is the function ParseReference for this input. An s3:// address stays an identifier or a text where
+// it can be one, because published definitions read it so.
+func (in *Input) ParseReference(text string) Reference {
+	if isS3(text) && (in.AsText || in.Takes(FromID) && !in.Takes(FromURL)) {
+		return Reference{Kind: FromID, Ref: text}
+	}
+	return ParseReference(text)
+}
+
+func isS3(text string) bool { return strings.HasPrefix(strings.ToLower(usertext.Trim(text)), s3Scheme) }
+
+// namesS3 reports whether a default or a test gives an input an s3:// address.
+func (d *Definition) namesS3() bool {
+	return slices.ContainsFunc(d.Inputs, func(in Input) bool {
+		isAddress := func(text string) bool { return isS3(text) && in.ParseReference(text).Kind == FromURL }
+		return isAddress(in.Default) ||
+			slices.ContainsFunc(d.Tests, func(t Test) bool { return slices.ContainsFunc(t.Values[in.Name], isAddress) })
+	})
+}

@@ -48,3 +48,18 @@ func TestOnlyExplicitFalseCutsTheNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestS3StaysAnIdentifier(t *testing.T) {
+	for want, inputs := range map[Source][]Input{
+		FromURL: {{From: []Source{FromURL}}, {From: []Source{FromURL, FromID}}},
+		FromID:  {{From: []Source{FromID, FromUpload}}, {From: []Source{FromURL}, AsText: true}},
+	} {
+		for _, in := range inputs {
+			in.Default = " S3://bucket/key"
+			got, level := in.ParseReference(in.Default).Kind, (&Definition{Inputs: []Input{in}}).Level()
+			if got != want || (level == LevelData) != (want == FromURL) {
+				t.Errorf("from %v, as text %v: got a %s at level %d, want a %s", in.From, in.AsText, got, level, want)
+			}
+		}
+	}
+}

@@ -157,7 +157,7 @@ func (l *lint) addTestInputs(path string, d *Definition, t *Test, inputs map[str
 			continue
 		}
 		for _, text := range l.plainTexts(key, inputs[name]) {
-			ref, file := ParseReference(text), strings.TrimPrefix(text, "@")
+			ref, file := in.ParseReference(text), strings.TrimPrefix(text, "@")
 			switch {
 			case slices.Contains(d.Files, file):
 				ref = Reference{Kind: FromUpload, Ref: file}

@@ -40,7 +40,7 @@ func TestWrongTests(t *testing.T) {
 		"values.n = 10":                             ":11: test[0].values: n",
 		"values.m = 1":                              ":11: test[0].values.m: unknown parameter",
 		"values.curve = 'data/lc.csv'":              "is an input",
-		"values.resource_cores = 5":                 "resource_cores",
+		"values.resource_nodes = 5":                 "resource_nodes",
 		"inputs.curve = 'other.csv'":                `:11: test[0].inputs.curve: "other.csv" is neither a file`,
 		"inputs.flat = 'data/lc.csv'":               "unknown input",
 		"duration = '2d'":                           ":11: test[0].duration: must be at most",

@@ -58,6 +58,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	}
 	for i := range d.Inputs {
 		l.checkInput(fmt.Sprintf("input[%d]", i), &d.Inputs[i], d.Format)
+		l.checkExampleKeys(fmt.Sprintf("input[%d]", i), d, &d.Inputs[i])
 	}
 	l.checkFieldNames(d)
 	l.checkRun(d)

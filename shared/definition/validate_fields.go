@@ -246,7 +246,7 @@ func (l *lint) checkSources(path string, in *Input, format int) {
 	if in.Multiplicity.Min > 1 {
 		l.add(path+".default", "is one file, but multiplicity is %s", in.Multiplicity)
 	}
-	if problem := in.referenceProblem(ParseReference(in.Default)); problem != "" {
+	if problem := in.referenceProblem(in.ParseReference(in.Default)); problem != "" {
 		l.add(path+".default", "%s", problem)
 	}
 }

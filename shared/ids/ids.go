@@ -108,6 +108,9 @@ func ValidSHA256(s string) bool {
 	return err == nil
 }
 
+// ValidResumable reports whether s has the form of the id of a resumable upload: 32 lower-case hexadecimal digits.
+func ValidResumable(s string) bool { return ValidSHA256(s + s) }
+
 // BatchName returns the name of an attempt in batch systems that support long names.
 func BatchName(job string, epoch uint64) string { return fmt.Sprintf("consort-%s-%d", job, epoch) }
 

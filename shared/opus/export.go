@@ -198,7 +198,8 @@ func (r *Report) addLostKeys(b *definition.Bundle) error {
 		add("parameter "+p.Name, fmt.Sprintf("parameter[%d].", i), "title", "group", "pattern", "max_length", "multiplicity")
 	}
 	for i, in := range d.Inputs {
-		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from")
+		add("input "+in.Name, fmt.Sprintf("input[%d].", i), "title", "usage", "required", "max_size", "unpack", "from",
+			"example", "edit", "schema")
 	}
 	for i, o := range d.Outputs {
 		add("output "+o.Name, fmt.Sprintf("output[%d].", i), "title", "usage", "derived_from", "values", "value")

@@ -174,6 +174,8 @@ type ManifestFile struct {
 	ContentType string `json:"contentType,omitempty"`
 	// Proof is that of SealResponse. Without it, only the coordinator that has sealed the file accepts it.
 	Proof string `json:"proof,omitempty"`
+	// Stays is set for all files of a result that the site keeps instead of sending it; see StaysPath.
+	Stays bool `json:"stays,omitempty"`
 }
 
 // CommitRequest ends an attempt with complete results, which become visible together.
@@ -182,6 +184,8 @@ type CommitRequest struct {
 	Hash     string    `json:"hash"`  // ManifestHash of all parts
 	Facts    Facts     `json:"facts"`
 	Fragment *Fragment `json:"fragment,omitempty"`
+
+	StaySeconds int64 `json:"staySeconds,omitempty"` // for how long the site keeps the results that stay
 }
 
 // FailRequest ends an attempt without complete results. The manifest lists the declared outputs that exist; Parts and

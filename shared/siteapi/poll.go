@@ -160,6 +160,9 @@ type PollResponse struct {
 	Watch  []AttemptRef `json:"watch,omitempty"` // somebody reads the logs of these: send them while they grow
 	SFTP   []SFTP       `json:"sftp,omitempty"`  // the servers of all coordinators, first that of the one that answers
 	Time   time.Time    `json:"time"`
+
+	// Stays is set if results stay at the site; see StaysPath. Only the answer to a poll that does not wait has it.
+	Stays bool `json:"stays,omitempty"`
 }
 
 // AttemptRef identifies an attempt.

@@ -41,6 +41,7 @@ const (
 //
 //	GET   …/content/<sha256>              -> content of an input or of a file of the definition; supports Range
 //	GET   …/secrets                       -> Secrets
+//	GET   …/credentials/<name>            -> Credential
 //	POST  …/report    Report              -> Answer
 //	POST  …/return    ReturnRequest       -> Answer
 //	POST  …/logs/<stream>/live?offset=N   -> LiveLogAnswer; the body is at most MaxLiveChunk bytes of a growing log

@@ -14,7 +14,7 @@ import (
 const (
 	S3AccessKey = "consort"
 	S3Bucket    = "files"
-	s3Secret    = "a secret for tests"
+	s3Secret    = "a/secret+for/tests"
 )
 
 // S3Server is a real S3 server on this machine: versitygw, which serves a folder.

@@ -45,6 +45,9 @@ type Config struct {
 	// RetryFor is how long a call is repeated while the server is busy or does not answer. Only calls that are safe to
 	// repeat are repeated. Zero: 10 s; negative: never.
 	RetryFor time.Duration
+	// OnItsWay is called with a sentence for people when a download begins to wait for a result that its site sends. Such
+	// a download waits until its context ends, unless RetryFor is negative. It may be nil.
+	OnItsWay func(text string)
 	// LearnNodes lets the client learn the other nodes of the server's cluster, and use them when the server fails.
 	LearnNodes bool
 	// NodesFile keeps their addresses for the next process. Empty: they are not kept.
@@ -60,6 +63,7 @@ type Client struct {
 	user       *url.Userinfo // nil: the token is sent
 	userAgent  string
 	retryFor   time.Duration
+	onItsWay   func(string)
 	http       *http.Client
 }
 
@@ -81,7 +85,7 @@ func New(cfg Config) (*Client, error) {
 
 	c := &Client{
 		learnNodes: cfg.LearnNodes, base: strings.TrimRight(server.String(), "/"), token: cfg.Token,
-		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor,
+		userAgent: cfg.UserAgent, retryFor: cfg.RetryFor, onItsWay: cfg.OnItsWay,
 	}
 	if cfg.User != "" {
 		c.user = url.UserPassword(cfg.User, cfg.Password)

@@ -106,11 +106,12 @@ type retries struct {
 	start    time.Time
 	retryFor time.Duration
 	backoff  retry.Backoff
+	onItsWay func(string) // nil after its call
 }
 
 func (c *Client) newRetries(ctx context.Context) *retries {
 	return &retries{
-		ctx: ctx, servers: c.servers, start: time.Now(), retryFor: c.retryFor,
+		ctx: ctx, servers: c.servers, start: time.Now(), retryFor: c.retryFor, onItsWay: c.onItsWay,
 		backoff: retry.Backoff{First: 200 * time.Millisecond, Max: 3 * time.Second},
 	}
 }
@@ -123,6 +124,13 @@ func isOfNode(err error) bool {
 
 // wait changes the server or waits, after an error of that server. It returns false if there should be no next try.
 func (r *retries) wait(server string, err error) bool {
+	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeOnItsWay && r.retryFor > 0 {
+		if r.onItsWay != nil {
+			r.onItsWay(strings.TrimSuffix(p.Detail, "; try again later"))
+		}
+		r.onItsWay, r.start = nil, time.Now()
+		return r.backoff.Wait(r.ctx, p.RetryAfter) == nil
+	}
 	if isOfNode(err) && r.servers.Leave(r.ctx, server) {
 		if r.changes++; r.changes < len(r.servers.All()) {
 			r.start = time.Now() // the server that failed may have used all the time

@@ -19,8 +19,8 @@ func (c *Client) Remove(ctx context.Context, r Removal) error {
 // Effect says what a removal does, for the question before it.
 func (r Removal) Effect() string {
 	return map[string]string{
-		"user": "The user cannot log in any more. Full name, address, password, roles and groups are deleted, and tokens " +
-			"that the user has made for others end. ",
+		"user": "The user cannot log in any more. Full name, address, password, credentials, roles and groups are deleted, " +
+			"and tokens that the user has made for others end. ",
 		"site":       "The key of the site is revoked, and the site is in no list any more. ",
 		"definition": "The code takes no new jobs or versions, and is in no list any more. ",
 	}[r.Kind] + "The jobs stay, with their provenance. The name cannot be used again, and this cannot be undone."

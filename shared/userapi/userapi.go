@@ -107,7 +107,8 @@ type JobList struct {
 
 // Error is the reason why a job or an attempt failed.
 type Error struct {
-	Class   string `json:"class"` // user, definition, site-transient, site-config, transfer, preempted, lost, quota
+	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential
+	Class   string `json:"class"`
 	Message string `json:"message"`
 }
 
@@ -156,6 +157,7 @@ type Result struct {
 	Collection  bool   `json:"collection,omitempty"`
 	Folder      bool   `json:"folder,omitempty"` // the collection is one folder, whose name is FileName
 	Files       int64  `json:"files,omitempty"`
+	Stay        *Stay  `json:"stay,omitempty"` // if it has stayed at its site, and the coordinators do not have it
 }
 
 // Member is one file of a collection.

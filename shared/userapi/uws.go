@@ -66,6 +66,8 @@ type Submission struct {
 
 	// Settings can have every setting. One that is given here replaces its field above.
 	Settings setting.Values
+
+	Transfer UploadOptions // for large files
 }
 
 // Submitted is the response to a Submission.
@@ -81,16 +83,20 @@ type Submitted struct {
 const WarningHeader = "Consort-Warning"
 
 // Submit creates a job. After an Unreachable, or a Problem with status 503, it is safe to call Submit again with the
-// same Key: no second job is created.
+// same Key: no second job is created. Large files are sent first, with Client.Upload.
 func (c *Client) Submit(ctx context.Context, s Submission) (Submitted, error) {
 	if s.Key == "" {
 		s.Key = ids.NewKey()
 	}
-	form, err := newForm(&s)
+	err := c.CheckUploads(ctx, &s)
 	if err != nil {
 		return Submitted{}, err
 	}
-	if err := c.CheckUploads(ctx, &s); err != nil {
+	if s.Uploads, err = c.sendLargeFiles(ctx, s.Uploads, s.Transfer); err != nil {
+		return Submitted{}, err
+	}
+	form, err := newForm(&s)
+	if err != nil {
 		return Submitted{}, err
 	}
 	var submitted Submitted
@@ -227,6 +233,8 @@ func multipartForm(fields []Field, uploads []Upload) (*form, error) {
 		header.Set("Content-Type", "application/octet-stream")
 		if u.IsFolder() {
 			header.Set("Content-Type", filelist.TarType)
+		} else if _, isSent := u.Content.(uploadID); isSent {
+			header.Set("Content-Type", UploadType)
 		}
 		if _, err := w.CreatePart(header); err != nil {
 			return nil, fmt.Errorf("write file %s: %w", u.FileName, err)

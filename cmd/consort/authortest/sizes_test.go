@@ -73,7 +73,7 @@ func TestClientAsksBeforeItSends(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, upload := range map[string]userapi.Upload{
-		"the limit is 2 GiB": {Input: "any", Content: unread{t}, Size: 2049 << 20},
+		"the limit is 1 TiB": {Input: "any", Content: unread{t}, Size: 1<<40 + 1},
 		"has 2000001 bytes":  {Input: "small", Content: unread{t}, Size: 2e6 + 1},
 		"the limit is 1 GB":  {Input: "any", Content: unread{t}, Size: 1e9 + 1},
 		"has 3000000 bytes":  {Input: "small", Content: userapi.Folder{ReaderAt: bytes.NewReader(header.Bytes())}, Size: 4e6},
@@ -93,10 +93,10 @@ func TestExpectContinue(t *testing.T) {
 		length, status int
 	}{
 		{"POST /rest/mine", coordtest.Bob, 2e9, 100},
-		{"POST /rest/mine", coordtest.Bob, 3e9, 413},
+		{"POST /rest/mine", coordtest.Bob, 2e12, 413},
 		{"POST /rest/mine", coordtest.Alice, 200e6, 403},
 		{"POST /rest/mine", "wrong", 10, 401},
-		{"POST " + parameters, coordtest.Bob, 3e9, 413},
+		{"POST " + parameters, coordtest.Bob, 2e12, 413},
 		{"PUT " + parameters + "/small", coordtest.Bob, 2e6, 100},
 		{"PUT " + parameters + "/small", coordtest.Bob, 2e6 + 1, 413},
 		{"POST /api/v1/definitions", coordtest.Alice, 50e6, 100},
@@ -124,11 +124,11 @@ func TestExpectContinue(t *testing.T) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
-	fmt.Fprintf(conn, "POST /rest/probe HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3000000000\r\n"+
+	fmt.Fprintf(conn, "POST /rest/probe HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000000000\r\n"+
 		"Content-Type: multipart/form-data; boundary=b\r\n\r\n"+
 		"--b\r\nContent-Disposition: form-data; name=input; filename=f\r\n\r\n%s", make([]byte, 32<<10))
 	if answer, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || answer.StatusCode != 413 {
-		t.Errorf("the start of a file of 3 GB: %v, %v; want status 413", answer, err)
+		t.Errorf("the start of a file of 2 TB: %v, %v; want status 413", answer, err)
 	}
 
 	form := coordtest.Form("/rest/trial", "text", "after the trial")

@@ -118,12 +118,12 @@ Environment variables, used where the flag is not given:
 		&cobra.Group{ID: GroupServe, Title: "Run a server:"},
 	)
 	for _, cmd := range []*cobra.Command{a.jobCommand(), a.sweepCommand(), a.definitionCommand(), a.siteCommand(),
-		a.provCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
+		a.provCommand(), a.uploadCommand(), a.usageCommand(), a.budgetCommand(), a.examplesCommand()} {
 		cmd.GroupID = GroupUse
 		root.AddCommand(cmd)
 	}
 	for _, cmd := range []*cobra.Command{a.tokenCommand(), a.userCommand(), a.groupCommand(), a.accessCommand(),
-		a.auditCommand(), a.loginCommand(), a.logoutCommand()} {
+		a.auditCommand(), a.loginCommand(), a.logoutCommand(), a.credentialCommand()} {
 		cmd.GroupID = groupAccounts
 		root.AddCommand(cmd)
 	}
@@ -216,6 +216,7 @@ func (a *App) newClient(cfg userapi.Config) (*userapi.Client, error) {
 	version, _, _ := strings.Cut(a.Version, " ")
 	cfg.UserAgent = "consort/" + version
 	cfg.LearnNodes, cfg.NodesFile = true, a.nodesFile(cfg.Server)
+	cfg.OnItsWay = func(text string) { a.notify("Waiting: %s.", text) }
 	c, err := userapi.New(cfg)
 	if err != nil {
 		return nil, usageError(nil, "%v", err)

@@ -14,6 +14,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/inputschema"
 	"consort/shared/userapi"
 )
 
@@ -152,6 +153,9 @@ func (a *App) printDefinition(d *userapi.Definition) error {
 			from[n] = string(s)
 		}
 		types := strings.Join(i.ContentType, ", ")
+		if i.Example != "" {
+			i.Description = strings.TrimSpace(i.Description + " (example: " + i.Example + ")")
+		}
 		inputs = append(inputs, []string{i.Name, howMany(&i), strings.Join(from, ", "), types, i.Description})
 	}
 	for _, o := range content.Outputs {
@@ -353,5 +357,9 @@ func loadDefinition(dir string) (*definition.Bundle, error) {
 	if !info.IsDir() {
 		return nil, fmt.Errorf("is neither a folder nor a %s", definition.MainFile)
 	}
-	return definition.Load(os.DirFS(dir), ".")
+	bundle, err := definition.Load(os.DirFS(dir), ".")
+	if err != nil {
+		return nil, err
+	}
+	return bundle, inputschema.CheckBundle(bundle)
 }

@@ -20,11 +20,15 @@ import (
 )
 
 func (a *App) initCommand() *cobra.Command {
-	var name string
+	var name, from string
 	cmd := command("init FOLDER", "Begin a job definition of your own",
 		`Write a job definition that works into a folder: a Python script that plots a light curve, and an input to try it
-with. Then change it for your code. No existing file is overwritten.`,
-		"  consort definition init light-curve\n  consort definition init . --name light-curve",
+with. Then change it for your code. No existing file is overwritten.
+
+With --from, the code is a Jupyter notebook in Python. Each variable of its cell with the tag "parameters" becomes a
+parameter, or an input if it names a file next to the notebook.`,
+		"  consort definition init light-curve\n  consort definition init . --name light-curve\n"+
+			"  consort definition init my-fit --from fit.ipynb",
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			dir, err := filepath.Abs(args[0])
 			if err != nil {
@@ -32,6 +36,9 @@ with. Then change it for your code. No existing file is overwritten.`,
 			}
 			if name == "" {
 				name = filepath.Base(dir)
+			}
+			if from != "" && starter.CheckName(name) == nil {
+				return a.initFromNotebook(args[0], name, from)
 			}
 			files, err := starter.Files(name)
 			if err != nil {
@@ -44,7 +51,39 @@ with. Then change it for your code. No existing file is overwritten.`,
 			return nil
 		})
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the code (default: that of the folder)")
+	cmd.Flags().StringVar(&from, "from", "", "make the definition from this `notebook`")
 	return cmd
+}
+
+func (a *App) initFromNotebook(dir, name, notebook string) error {
+	source := filepath.Dir(notebook)
+	made, err := starter.FromNotebook(name, os.DirFS(source), filepath.Base(notebook))
+	if err != nil {
+		return fmt.Errorf("%s: %w", notebook, err)
+	}
+	for path := range made.Files { // the notebook can be in the folder already
+		old, errOld := os.Stat(filepath.Join(source, path))
+		there, errThere := os.Stat(filepath.Join(dir, path))
+		if slices.Contains(made.Copied, path) && errOld == nil && errThere == nil && os.SameFile(old, there) {
+			delete(made.Files, path)
+		}
+	}
+	if err := a.writeFolder(dir, made.Files); err != nil {
+		return err
+	}
+
+	for _, note := range made.Notes {
+		a.notify("Note: %s.", safeLine(note))
+	}
+	switch {
+	case a.system != onLinux:
+		a.notify("%s", afterInit(a.system, dir))
+	case len(made.Copied) > 1:
+		a.notify("Try it with: consort definition try %s --example", a.system.quote(dir))
+	default:
+		a.notify("Try it with: consort definition try %s", a.system.quote(dir))
+	}
+	return nil
 }
 
 // writeFolder writes files into a folder and prints their paths. If one of them exists, it writes none.

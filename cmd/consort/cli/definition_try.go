@@ -26,7 +26,7 @@ import (
 type tryFlags struct {
 	parameters, inputs []string
 	dir, policy        string
-	test               bool
+	test, example      bool
 }
 
 func (a *App) tryCommand() *cobra.Command {
@@ -38,11 +38,14 @@ standard error. The working folder is kept.
 The code runs under your account, without a sandbox. Of your environment variables it gets only PATH. With --policy, it
 gets the environment and software of a site's policy.toml instead. MPI codes are started with mpirun.
 
+With --example, each input that you do not set gets its example.
+
 With --test, it runs each [[test]] of the definition, and compares the values that the code returns.
 
 The exit status is 3 if the job would have failed, or if a test has not passed.`,
 		`  consort definition try light-curve -f curve=@lc.csv
   consort definition try light-curve -f curve=@lc.csv -p clip=2 -d trial --policy policy.toml
+  consort definition try spectrum-fit --example
   consort definition try light-curve --test`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error { return a.try(cmd, args[0], &f) })
 	flags := cmd.Flags()
@@ -51,6 +54,8 @@ The exit status is 3 if the job would have failed, or if a test has not passed.`
 	flags.StringVarP(&f.dir, "dir", "d", "", "new `folder` for the files of the job (default: a temporary one)")
 	flags.StringVar(&f.policy, "policy", "", "`file` with the environment and software of a site")
 	flags.BoolVar(&f.test, "test", false, "run the tests of the definition")
+	flags.BoolVar(&f.example, "example", false, "give the inputs the examples of the definition")
+	cmd.MarkFlagsMutuallyExclusive("test", "example")
 	return cmd
 }
 
@@ -84,6 +89,14 @@ func (a *App) try(cmd *cobra.Command, folder string, f *tryFlags) (err error) {
 	for _, u := range s.Uploads {
 		content := io.NewSectionReader(u.Content, 0, u.Size)
 		job.Files = append(job.Files, agent.TryFile{Input: u.Input, Name: u.FileName, Content: content, Folder: u.IsFolder()})
+	}
+	if f.example {
+		if err := addExamples(&job); err != nil {
+			return err
+		}
+	}
+	if err := checkSchemas(&job); err != nil {
+		return err
 	}
 
 	if job.Dir, err = newTryFolder(f.dir); err != nil {

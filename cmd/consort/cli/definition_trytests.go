@@ -3,13 +3,10 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -75,10 +72,11 @@ func tryTest(ctx context.Context, job agent.TryJob, test *definition.Test) (trie
 	}
 	job.Values, job.RunLimit = test.Values, test.Duration.Std()
 	for _, f := range test.Files {
-		data := job.Bundle.File(f.Path).Data
-		job.Files = append(job.Files, agent.TryFile{
-			Input: f.Input, Name: path.Base(f.Path), Content: io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))),
-		})
+		job.Files = append(job.Files, ownFile(job.Bundle, f.Input, f.Path))
+	}
+	if err := checkSchemas(&job); err != nil {
+		result.Outcome, result.Message = definition.Failed, err.Error()
+		return result, nil
 	}
 
 	tried, err := agent.Try(ctx, job)

@@ -25,6 +25,9 @@ func resultRows(results []userapi.Result) [][]string {
 		} else if r.Collection {
 			file = countFiles(r.Files)
 		}
+		if r.Stay != nil {
+			file += " " + r.Stay.Text
+		}
 		rows[i] = []string{r.ID, bytesText(r.Size), r.ContentType, r.SHA256, file}
 	}
 	return rows
@@ -133,6 +136,8 @@ func (a *App) getResults(cmd *cobra.Command, f *getFlags, names []string) error 
 			lacking = errors.Join(lacking, err)
 			continue
 		}
+		wanted, err = withoutGone(job, wanted)
+		lacking = errors.Join(lacking, err)
 		a.warnIncomplete(job)
 		dir := f.dir
 		if f.isSet() {
@@ -171,6 +176,18 @@ func chooseResults(job *userapi.Job, names []string) ([]userapi.Result, error) {
 		wanted = append(wanted, *r)
 	}
 	return wanted, nil
+}
+
+// withoutGone returns the results of which there is a copy, and an error that names the others.
+func withoutGone(job *userapi.Job, results []userapi.Result) (present []userapi.Result, gone error) {
+	for _, r := range results {
+		if s := r.Stay; s != nil && (s.State == userapi.StayLost || s.State == userapi.StayExpired) {
+			gone = errors.Join(gone, fmt.Errorf("result %s of job %s %s", r.ID, job.ID, s.Text))
+		} else {
+			present = append(present, r)
+		}
+	}
+	return present, gone
 }
 
 // findResult finds a result by its id; "result" is the main one.

@@ -44,10 +44,13 @@ Set inputs with -f:
                               It needs all rows, unless you add --partial or write RESULT:partial
   -f NAME=consort:JOB/input:INPUT
                               an input of an earlier job
-  -f NAME=URL                 an http or https URL, which the site fetches
+  -f NAME=upload:ID           a file that "consort upload send" or another tus client has sent
+  -f NAME=URL                 an http, https or s3 URL, which the site fetches; for a login, see consort credential
 
 With --like JOB, repeat a job except for what you give: the same version, parameters, inputs, resources, label and
 sites. No file is uploaded again. Add NAME to use the current version of the code. Secrets must be given again.
+
+Files from 32 MiB are sent as resumable uploads. After an interruption, run the same command again to continue.
 
 If the connection fails, the command retries and never creates a second job. To repeat a submission yourself, for
 example in a script that may run twice, use the same --key each time.
@@ -153,7 +156,12 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		}
 		return a.dryRun(ctx, c, &s, f.inputs)
 	}
+	var endBar func()
+	if s.Transfer, endBar, err = a.newTransfer(); err != nil {
+		return err
+	}
 	made, err := c.Submit(ctx, s)
+	endBar()
 	if err != nil {
 		return adviseOperator(explainSubmitError(err, &s, missingAtSign(f.inputs, err)))
 	}
@@ -291,6 +299,8 @@ func explainSubmitError(err error, s *userapi.Submission, hint string) error {
 		p           *userapi.Problem
 	)
 	switch {
+	case errors.Is(err, userapi.ErrInterrupted):
+		return adviseResuming(err)
 	case errors.As(err, &p) && p.Status == 404:
 		return &advice{err, "List the available codes with: consort definition ls"}
 	case errors.As(err, &p) && refusedInputReference(p, s) != "":
@@ -322,7 +332,8 @@ func missingAtSign(inputs []string, refused error) string {
 
 // looksLikeFile reports whether the value of -f is neither a file with @, nor a result of a job, nor a URL.
 func looksLikeFile(value string) bool {
-	return !strings.HasPrefix(value, "@") && definition.ParseReference(value).Kind == definition.FromID
+	return !strings.HasPrefix(value, "@") && !strings.HasPrefix(value, userapi.UploadScheme) &&
+		definition.ParseReference(value).Kind == definition.FromID
 }
 
 // addInputs adds the inputs given with -f to a submission. The caller must call closeFiles, also after an error.

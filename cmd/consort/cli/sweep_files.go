@@ -13,7 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -321,16 +321,20 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 		return nil
 	}
 	s.app.notify("Sending %d of %d files, %s.", len(files), len(byHash), bytesText(bytes))
-	meter, mu := s.app.newMeter(), new(sync.Mutex)
-	meter.total = bytes
-	defer meter.clear()
+	transfer, endBar, err := s.app.newTransfer()
+	if err != nil {
+		return err
+	}
+	defer endBar()
+	var sent atomic.Int64
 	err = eachFile(ctx, files, parallelUploads, func(ctx context.Context, f *localFile, content io.ReaderAt) error {
-		if err := c.UploadSweepFile(ctx, name, f.SweepFile, content); err != nil {
+		var ofFile atomic.Int64
+		own := transfer
+		own.Progress = func(_ string, n, _ int64) { transfer.Progress(name, sent.Add(n-ofFile.Swap(n)), bytes) }
+		if err := c.SendSweepFile(ctx, name, filepath.Base(f.path), f.SweepFile, content, own); err != nil {
 			return fmt.Errorf("send %s: %w", f.path, err)
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		meter.add(f.Size)
+		own.Progress("", f.Size, f.Size)
 		return nil
 	})
 	if _, isRefused := errors.AsType[*userapi.Problem](err); err != nil && !isRefused {

@@ -21,12 +21,14 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
+	"consort/coordinator/resumable"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -73,6 +75,9 @@ func HideForbidden(err error) error {
 	return err
 }
 
+// statusChecksumMismatch is a status of the tus protocol.
+const statusChecksumMismatch = 460
+
 type rule struct {
 	err    error
 	status int
@@ -94,6 +99,15 @@ var rules = []rule{
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},
 	{uploads.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
 	{attempts.ErrUploadAway, http.StatusServiceUnavailable, siteapi.CodeAway},
+	{jobs.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
+	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
+	{jobs.ErrLost, http.StatusGone, "lost"},
+	{resumable.ErrNotFound, http.StatusNotFound, "not-found"},
+	{resumable.ErrOffset, http.StatusConflict, "conflict"},
+	{resumable.ErrLocked, http.StatusLocked, "locked"},
+	{resumable.ErrChecksum, statusChecksumMismatch, "wrong-checksum"},
+	{resumable.ErrAway, http.StatusServiceUnavailable, "upload-away"},
+	{resumable.ErrLevel, http.StatusBadRequest, "feature-level"},
 	{jobs.ErrMissing, http.StatusForbidden, "missing-parameters"},
 	{command.ErrIllegalPhase, http.StatusForbidden, "illegal-phase"},
 	{command.ErrOverLimit, http.StatusForbidden, "over-limit"}, // 429 would make clients repeat the request

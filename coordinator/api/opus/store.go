@@ -63,6 +63,9 @@ func (h *Handlers) openFile(ctx context.Context, p auth.Principal, entity string
 	if err != nil {
 		return nil, err
 	}
+	if err := h.jobs.FetchResults(ctx, j, j.Output(f.File.Output)); err != nil {
+		return nil, err
+	}
 	return h.jobs.OpenListed(j, f.File)
 }
 

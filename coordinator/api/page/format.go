@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"consort/coordinator/state"
+	"consort/shared/markdown"
 	"consort/shared/uws"
 )
 
@@ -21,6 +22,7 @@ var functions = template.FuncMap{
 	"asset":    assetPath,
 	"bytes":    Bytes,
 	"duration": Duration,
+	"markdown": func(text string) template.HTML { return template.HTML(markdown.HTML(text)) },
 	"number":   Number,
 	"phase":    PhaseWord,
 	"since":    Since,

@@ -31,6 +31,8 @@ type Page struct {
 	Content any    // for the template
 	// Connect has origins that scripts of this page may connect to, besides our own.
 	Connect []string
+	// HasFrames lets the page have frames with answers of our own. Only answers that allow it appear there.
+	HasFrames bool
 	// KeepsOpener lets the window keep its connection to the page of another origin that has opened it.
 	KeepsOpener bool
 }
@@ -102,6 +104,9 @@ func (t *Templates) Send(c *fiber.Ctx, name string, p Page) error {
 		f.Announcement = read()
 	}
 	err := t.send(c, name, "layout", f, p.Connect)
+	if p.HasFrames {
+		c.Set(fiber.HeaderContentSecurityPolicy, c.GetRespHeader(fiber.HeaderContentSecurityPolicy)+"; frame-src 'self'")
+	}
 	if p.KeepsOpener {
 		c.Set(openerPolicy, "unsafe-none")
 	}

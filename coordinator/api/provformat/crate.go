@@ -72,6 +72,9 @@ func (s Crates) Send(c *fiber.Ctx, list, id string, withFiles bool) error {
 
 // stream sends a crate with the files of the job, which may take hours.
 func (s Crates) stream(c *fiber.Ctx, format Format, crate *jobCrate) error {
+	if err := s.Jobs.FetchResults(request.Context(c), crate.job, crate.job.Results.GetOutputs()...); err != nil {
+		return err
+	}
 	crate.Open = s.fileOpener(request.Context(c), request.Principal(c), crate.job)
 	format.SetHeaders(c, crate.job.Id)
 	if c.Method() == fiber.MethodHead {

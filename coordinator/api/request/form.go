@@ -32,7 +32,7 @@ type Limits struct {
 
 // FormLimits returns the limits for forms that create or change jobs.
 func FormLimits() Limits {
-	return Limits{Form: 1 << 20, Value: jobs.MaxParameterSize, File: jobs.MaxUploadSize, Files: jobs.MaxUploads}
+	return Limits{Form: 1 << 20, Value: jobs.MaxParameterSize, File: jobs.DefaultUploadSize, Files: jobs.MaxUploads}
 }
 
 // Store stores uploaded files.
@@ -43,6 +43,20 @@ type Store interface {
 // FolderStore is a Store that also takes folders.
 type FolderStore interface {
 	PutFolder(ctx context.Context, name string, archive io.Reader, fileLimit, totalLimit int64) (filelist.List, error)
+}
+
+// InputStore is a Store for the inputs of jobs. It has the operator's limit, and knows resumable uploads.
+type InputStore interface {
+	MaxSize() int64
+	Take(ctx context.Context, id string) (jobs.Upload, error)
+}
+
+// of returns the limits for files that go to a store.
+func (l Limits) of(store Store) Limits {
+	if inputs, ok := store.(InputStore); ok {
+		l.File = inputs.MaxSize()
+	}
+	return l
 }
 
 // Form has the fields and files of a request. Names match in any case (DALI 1.1, section 3.1): all values of a name are
@@ -134,7 +148,7 @@ func ParseForm(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
 	case fiber.MIMEApplicationForm:
 		return parseURLEncoded(c, limits)
 	case fiber.MIMEMultipartForm:
-		return parseMultipart(c, params["boundary"], limits, store)
+		return parseMultipart(c, params["boundary"], limits.of(store), store)
 	}
 	return nil, unsupported("send parameters as application/x-www-form-urlencoded or multipart/form-data")
 }
@@ -243,7 +257,7 @@ func formatSize(n int64) string {
 	for _, unit := range []struct {
 		bytes int64
 		name  string
-	}{{1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}} {
+	}{{1 << 40, "TiB"}, {1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}} {
 		if n >= unit.bytes && n%unit.bytes == 0 {
 			return fmt.Sprintf("%d %s", n/unit.bytes, unit.name)
 		}
@@ -274,13 +288,14 @@ func ParseValue(c *fiber.Ctx, name string, limits Limits) (*Form, error) {
 
 // ParseFile stores the body, of any type, as the file for an input.
 func ParseFile(c *fiber.Ctx, input string, limits Limits, store Store) (*Form, error) {
+	limits = limits.of(store)
 	body, err := Body(c, limits.File)
 	if err != nil {
 		return nil, err
 	}
 	p := &formReader{form: newForm(), limits: limits, store: store}
 	upload := jobs.Upload{
-		Name: input, FileName: input, ContentType: MediaType(strings.Clone(c.Get(fiber.HeaderContentType))),
+		Name: input, FileName: input, ContentType: jobs.MediaType(strings.Clone(c.Get(fiber.HeaderContentType))),
 	}
 	return p.form, p.storeFile(Context(c), upload, body)
 }

@@ -60,7 +60,21 @@ func StrictJSON(c *fiber.Ctx, limit int64, v any) error {
 	return decodeStrictly(data, v)
 }
 
+// KnownJSON is StrictJSON for a body that has no values of a job.
+func KnownJSON(c *fiber.Ctx, limit int64, v any) error {
+	data, err := ReadBody(c, limit)
+	if err != nil {
+		return err
+	}
+	return decodeKnownFields(data, v, "")
+}
+
 func decodeStrictly(data []byte, v any) error {
+	return decodeKnownFields(data, v, `; parameters and inputs belong into "values"`)
+}
+
+// decodeKnownFields refuses a field that v does not have, and adds advice to that message.
+func decodeKnownFields(data []byte, v any, advice string) error {
 	data = bytes.TrimPrefix(data, []byte("\uFEFF")) // editors on Windows write it
 	if !utf8.Valid(data) {
 		return httperror.BadRequest("invalid JSON in the body: it is not UTF-8")
@@ -76,7 +90,7 @@ func decodeStrictly(data []byte, v any) error {
 	}
 	problem := jsonProblem(err)
 	if name, isUnknown := strings.CutPrefix(err.Error(), "json: unknown field "); isUnknown {
-		problem = "unknown field " + shorten(name) + `; parameters and inputs belong into "values"`
+		problem = "unknown field " + shorten(name) + advice
 	} else if err == io.EOF || err == io.ErrUnexpectedEOF {
 		problem = "it is incomplete"
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
+	"net/http"
 	"strings"
 	"unicode/utf8"
 
@@ -18,6 +19,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/shared/filelist"
+	"consort/shared/userapi"
 )
 
 // headerAllowance is what the header of each file, and the buffer of the reader, may add to the limit of a form.
@@ -123,7 +125,7 @@ func (p *formReader) readPart(ctx context.Context, part *multipart.Part) error {
 		return nil // browsers send this for a file field without a file
 	}
 	upload := jobs.Upload{
-		Name: name, FileName: CleanFileName(fileName), ContentType: MediaType(part.Header.Get("Content-Type")),
+		Name: name, FileName: jobs.CleanFileName(fileName), ContentType: jobs.MediaType(part.Header.Get("Content-Type")),
 	}
 	return p.storeFile(ctx, upload, content)
 }
@@ -168,6 +170,9 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 	if upload.ContentType == filelist.TarType {
 		return p.storeFolder(ctx, upload, source)
 	}
+	if upload.ContentType == userapi.UploadType {
+		return p.takeUpload(ctx, upload, source)
+	}
 	stored, err := p.store.Put(ctx, source, p.limits.File)
 	switch {
 	case errors.Is(err, content.ErrTooLarge):
@@ -180,6 +185,30 @@ func (p *formReader) storeFile(ctx context.Context, upload jobs.Upload, r io.Rea
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
 	upload.Content = stored
+	p.form.Files = append(p.form.Files, upload)
+	return nil
+}
+
+// takeUpload adds the file of a resumable upload, whose id is the content of a part.
+func (p *formReader) takeUpload(ctx context.Context, upload jobs.Upload, part io.Reader) error {
+	store, ok := p.store.(InputStore)
+	if !ok {
+		return httperror.BadRequest("this address does not accept resumable uploads")
+	}
+	id, err := io.ReadAll(io.LimitReader(part, 100))
+	if err != nil {
+		return err
+	}
+	taken, err := store.Take(ctx, strings.TrimSpace(string(id)))
+	if err != nil {
+		refusal := httperror.Classify(err)
+		if refusal.Status >= http.StatusInternalServerError {
+			return fmt.Errorf("%w: %w", errStore, err)
+		}
+		return httperror.BadRequest("the file " + shorten(upload.FileName) + ": " + refusal.Message)
+	}
+	upload.FileName, upload.Content = cmp.Or(upload.FileName, taken.FileName), taken.Content
+	upload.ContentType = taken.ContentType
 	p.form.Files = append(p.form.Files, upload)
 	return nil
 }

@@ -23,6 +23,7 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/content"
+	"consort/coordinator/jobs"
 )
 
 func openStore(t testing.TB) *content.Store {
@@ -267,7 +268,7 @@ func TestMediaType(t *testing.T) {
 		"text/plain": "text/plain", "": "application/octet-stream", "x": "application/octet-stream",
 		"text/plain\r\nSet-Cookie: x": "application/octet-stream", "TEXT/Plain; Charset=UTF-8": "text/plain; charset=UTF-8",
 	} {
-		if got := MediaType(declared); got != want {
+		if got := jobs.MediaType(declared); got != want {
 			t.Errorf("%q: %q", declared, got)
 		}
 	}

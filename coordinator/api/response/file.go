@@ -13,7 +13,6 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
-	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 )
@@ -23,7 +22,7 @@ const writeTimeout = 60 * time.Second
 
 // SendFile sends a stored file and closes it. It supports Range, If-Range and If-None-Match (RFC 9110).
 func SendFile(c *fiber.Ctx, f *jobs.File) error {
-	contentType := request.MediaType(f.ContentType)
+	contentType := jobs.MediaType(f.ContentType)
 	c.Set(fiber.HeaderContentType, contentType)
 	c.Set(fiber.HeaderContentDisposition, contentDisposition(contentType, f.Name))
 	c.Set(fiber.HeaderAcceptRanges, "bytes")
@@ -150,7 +149,7 @@ func contentDisposition(contentType, name string) string {
 		how = "attachment"
 	}
 
-	name = request.CleanFileName(name)
+	name = jobs.CleanFileName(name)
 	if name == "" {
 		return how
 	}

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"consort/coordinator/api/request"
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 )
@@ -89,7 +88,7 @@ func (a *ResultsZip) addResult(o *command.Output) error {
 
 // nameOf returns the name of a result in the ZIP file. A collection has its id, unless it is one folder.
 func (a *ResultsZip) nameOf(o *command.Output) string {
-	name := request.CleanFileName(strings.ReplaceAll(o.FileName, `\`, escapedBackslash))
+	name := jobs.CleanFileName(strings.ReplaceAll(o.FileName, `\`, escapedBackslash))
 	if o.Collection && !o.Folder {
 		name = o.Id
 	}

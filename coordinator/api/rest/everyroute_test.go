@@ -24,6 +24,7 @@ func TestEveryRoute(t *testing.T) {
 	job := c.useJobs()
 	c.useProvenance(job)
 	c.useSweeps()
+	c.useUploads()
 	operator := c.as(coordtest.Operator)
 	operator.useDefinitions()
 	operator.useAccounts()
@@ -129,6 +130,20 @@ func (c *contract) useSweeps() {
 	c.call(204, "DELETE /sweeps/scan", "")
 }
 
+func (c *contract) useUploads() {
+	c.call(204, "OPTIONS /uploads", "")
+	upload := "/uploads/" + parse[userapi.ResumableUpload](c.T, c.call(201, "POST /uploads", "", "Upload-Length", "2")).ID
+	for offset, method := range []string{"PATCH", "POST"} {
+		c.Want(204, c.send(coordtest.Request{
+			Method: method, Path: upload, Type: userapi.PieceType, Body: strings.NewReader("x"),
+			Header: map[string][]string{"Upload-Offset": {fmt.Sprint(offset)}, "X-Http-Method-Override": {"PATCH"}},
+		}))
+	}
+	c.call(200, "GET "+upload+"?wait=1", "")
+	c.call(200, "GET /uploads", "")
+	c.call(204, "DELETE "+upload, "")
+}
+
 func (c *contract) useDefinitions() {
 	source := func(version, more string) part {
 		return part{"definition.toml", "definition.toml", `format = 2
@@ -185,6 +200,11 @@ func (c *contract) useAccounts() {
 	c.call(204, "DELETE /users/carol/openid", "")
 	token := parse[userapi.Token](c.T, c.call(201, "POST /tokens", `{"user":"carol","name":"laptop"}`))
 	c.as(token.Token).call(200, "PUT /account/webhook", `{"url":""}`)
+	carol := c.as(token.Token)
+	carol.call(200, "PUT /credentials/eso", `{"prefixes":["https://a.example/"],"sites":["paris"],"secret":"x"}`)
+	carol.call(200, "PATCH /credentials/eso", `{"secret":"y","expires":"2999-01-01T00:00:00Z"}`)
+	carol.call(200, "GET /credentials", "")
+	carol.call(204, "DELETE /credentials/eso", "")
 	c.call(204, "PUT /account/alerts", `{"alerts":"none"}`)
 	c.call(200, "GET /attention", "")
 	c.as("").call(200, "POST /login", `{"sha256":"`+strings.Repeat("ab", 32)+`","machine":"laptop","scope":"all","days":1}`)

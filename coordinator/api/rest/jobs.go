@@ -129,6 +129,9 @@ func (h *Handlers) getResult(c *fiber.Ctx) error {
 	if o.Collection {
 		return httperror.BadRequest("the result is a collection; add /members to the path to list it, or /tar to get it")
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err

@@ -78,7 +78,7 @@ func filesFrom(members *jobs.Listing, skip, limit int64) []*command.File {
 
 // getMembersTar answers with a collection as a tar file. With offset or limit, it has only these files, and no folders.
 func (h *Handlers) getMembersTar(c *fiber.Ctx) error {
-	j, _, members, err := h.readCollection(c)
+	j, o, members, err := h.readCollection(c)
 	if err != nil {
 		return err
 	}
@@ -94,6 +94,9 @@ func (h *Handlers) getMembersTar(c *fiber.Ctx) error {
 		return err
 	}
 
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	var folders []string
 	if c.Query("limit") == "" {
 		if limit = math.MaxInt32; offset == 0 {

@@ -20,11 +20,13 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/cluster"
+	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
 	"consort/coordinator/provenance"
+	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
@@ -42,6 +44,7 @@ const (
 // Config has the services that the handlers use.
 type Config struct {
 	Jobs        *jobs.Service
+	Uploads     *resumable.Service
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
@@ -50,6 +53,7 @@ type Config struct {
 	Provenance  *provenance.Service
 	Crates      provformat.Crates
 	Accounts    *accounts.Service
+	Credentials *credentials.Service
 	Usage       *usage.Service
 	Imports     *imports.Service
 	Notices     *notify.Service

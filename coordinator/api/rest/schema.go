@@ -184,7 +184,7 @@ func inputSchema(in *definition.Input) schema {
 func resourceSchema(kind definition.ResourceKind, limits definition.Limits) schema {
 	usual, least, most := kind.Limits(limits)
 	if !json.Valid([]byte(most)) { // a size, such as 4GiB
-		return schema{"type": "string", "title": kind.Title, "default": usual, "description": least + " to " + most}
+		return schema{"type": "string", "title": kind.Title, "default": usual, "description": kind.Allowed(limits)}
 	}
 	s := numberSchema("integer", least, most)
 	s["title"], s["default"] = kind.Title, json.Number(usual)

@@ -36,7 +36,9 @@ func (h *Handlers) sweepRoutes() []*route.Route {
 		route.New("POST /sweeps/:name/missing", "findMissingFiles", onSweep(h.findMissingFiles),
 			"Ask which files a sweep still needs").Takes(userapi.SweepFiles{}).Gives(userapi.SweepFiles{}),
 		route.New("PUT /sweeps/:name/files/:sha256", "putSweepFile", onSweep(h.putSweepFile),
-			"Upload a file, before the sweep is submitted").TakesFiles(route.OneFile).GivesNothing(),
+			"Upload a file, before the sweep is submitted").
+			With(route.Text("upload", "id of a complete upload that has the file; the body is then empty")).
+			TakesFiles(route.OneFile).GivesNothing(),
 		route.New("GET /sweeps", "listSweeps", h.listSweeps, "List sweeps, the newest first").
 			With(byCursor, byLimit).Gives(userapi.SweepList{}),
 		route.New("GET /sweeps/:name", "getSweep", h.getSweep, "Read a sweep, or wait for it").
@@ -275,13 +277,9 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 	if err := h.Sweeps.Hold(request.Context(c), p, name, nil); err != nil { // before the file is read
 		return err
 	}
-	body, err := request.Body(c, jobs.MaxUploadSize)
-	if err != nil {
-		return err
-	}
 	uploads := h.Jobs.Uploads(p)
 	defer uploads.Release()
-	stored, err := uploads.Put(request.Context(c), body, jobs.MaxUploadSize)
+	stored, err := readSweepFile(c, uploads)
 	if err != nil {
 		return err
 	}
@@ -289,6 +287,19 @@ func (h *Handlers) putSweepFile(c *fiber.Ctx, p auth.Principal, name string) err
 		return httperror.BadRequest("the file has the SHA-256 " + stored.SHA256 + "; did it change while it was sent?")
 	}
 	return sendSaved(c, false, h.Sweeps.Hold(request.Context(c), p, name, []content.File{stored}))
+}
+
+// readSweepFile returns the file of the upload that the query names, or else stores the body.
+func readSweepFile(c *fiber.Ctx, uploads *jobs.Uploads) (content.File, error) {
+	if id := c.Query("upload"); id != "" {
+		taken, err := uploads.Take(request.Context(c), id)
+		return taken.Content, err
+	}
+	body, err := request.Body(c, uploads.MaxSize())
+	if err != nil {
+		return content.File{}, err
+	}
+	return uploads.Put(request.Context(c), body, uploads.MaxSize())
 }
 
 func (h *Handlers) retrySweep(c *fiber.Ctx, p auth.Principal, name string) error {

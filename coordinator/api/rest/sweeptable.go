@@ -12,6 +12,8 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/command"
 	"consort/coordinator/datalink"
+	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/sweeps/export"
 	"consort/shared/userapi"
@@ -105,12 +107,17 @@ func (h *Handlers) getSweepResults(c *fiber.Ctx) error {
 	}
 
 	var files int64
+	var unsent []state.Staying
 	for _, i := range rows {
+		unsent = append(unsent, jobs.Unsent(sheet.Row(i).Job, chosenResults(sheet.Row(i), result)...)...)
 		files += response.CountFiles(chosenResults(sheet.Row(i), result))
 	}
 	if files > maxZipFiles {
 		return fmt.Errorf("%w: the rows have %d files, and a ZIP file can have %d; select fewer, or use: "+
 			"consort sweep results get", command.ErrInvalid, files, maxZipFiles)
+	}
+	if err := h.Jobs.Fetch(request.Context(c), unsent); err != nil {
+		return err
 	}
 	memory, err := response.ReserveZipMemory(c, response.ZipMemory(files))
 	if err != nil {

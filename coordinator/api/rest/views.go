@@ -13,6 +13,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
+	"consort/shared/uws"
 )
 
 func jobURL(c *fiber.Ctx, j *state.Job) string { return jobURLAt(request.Base(c), j) }
@@ -71,7 +72,25 @@ func resultView(c *fiber.Ctx, j *jobs.Job, o *command.Output) userapi.Result {
 		ID: o.Id, URL: jobURL(c, j.Job) + request.EscapePath("results", o.Id), FileName: o.FileName,
 		ContentType: o.ContentType,
 		Size:        o.Size, SHA256: o.Sha256, Collection: o.Collection, Folder: o.Folder, Files: o.Files,
+		Stay: stayView(j, o.Stay),
 	}
+}
+
+// stayView is nil for a result that the coordinators have, or that was destroyed with its job.
+func stayView(j *jobs.Job, s *command.Stay) *userapi.Stay {
+	if !s.IsUnsent() || uws.Phase(j.Phase) == uws.Archived {
+		return nil
+	}
+	view := &userapi.Stay{Site: s.Site, Until: time.UnixMicro(s.UntilUs).UTC(), State: userapi.StayKept, Text: s.Text()}
+	switch {
+	case s.Lost:
+		view.State = userapi.StayLost
+	case s.Removed:
+		view.State = userapi.StayExpired
+	case s.Wanted:
+		view.State = userapi.CodeOnItsWay
+	}
+	return view
 }
 
 func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {

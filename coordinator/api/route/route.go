@@ -35,6 +35,7 @@ const (
 	FilesOfJob  = "job"   // a multipart form with the JSON and the files of inputs, if there are any
 	FilesByPath = "paths" // a multipart form with one part for each file, named by its path
 	OneFile     = "file"  // the bytes of a file
+	PieceOfFile = "piece" // the next bytes of a resumable upload
 )
 
 // Answer is a successful answer.
@@ -119,7 +120,7 @@ func (r *Route) MayTake(body any) *Route {
 	return r.Takes(body)
 }
 
-// TakesFiles sets how the body has files: FilesOfJob, FilesByPath or OneFile.
+// TakesFiles sets how the body has files: FilesOfJob, FilesByPath, OneFile or PieceOfFile.
 func (r *Route) TakesFiles(how string) *Route {
 	r.Files = how
 	return r

@@ -54,7 +54,7 @@ func (h *Handlers) readMessage(c *fiber.Ctx, a attempts.Attempt, limit int64, me
 	return err
 }
 
-func readPoll(c *fiber.Ctx, poll *siteapi.PollRequest) error {
+func readPoll(c *fiber.Ctx, poll any) error {
 	if !takeEncoding(c, "gzip") {
 		return request.JSON(c, maxPoll, poll)
 	}

@@ -51,9 +51,11 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post(siteapi.EnrolPath, h.enrol)
 	r.Post(siteapi.PollPath, h.poll)
 	r.Post(siteapi.ConfirmPath, h.confirm)
+	r.Post(siteapi.StaysPath, h.stays)
 	a := r.Group("/sites/v1/attempts/:job/:epoch")
 	a.Get("/content/:sha256", h.getContent)
 	a.Get("/secrets", h.getSecrets)
+	a.Get("/credentials/:name", h.getCredential)
 	a.Post("/report", h.report)
 	a.Post("/return", h.returnLease)
 	a.Post("/offsets", h.getOffsets)
@@ -142,6 +144,22 @@ func (h *Handlers) confirm(c *fiber.Ctx) error {
 	return c.JSON(answer)
 }
 
+func (h *Handlers) stays(c *fiber.Ctx) error {
+	site, err := h.authenticate(c)
+	if err != nil {
+		return err
+	}
+	var r siteapi.StaysRequest
+	if err := readPoll(c, &r); err != nil {
+		return err
+	}
+	answer, err := h.Attempts.Stays(request.Context(c), site, r)
+	if err != nil {
+		return err
+	}
+	return c.JSON(answer)
+}
+
 // handleMessage reads a message about an attempt, calls do, and sends its answer.
 func handleMessage[M, A any](
 	h *Handlers, c *fiber.Ctx, limit int64, do func(context.Context, attempts.Attempt, M) (A, error),
@@ -191,6 +209,19 @@ func (h *Handlers) getSecrets(c *fiber.Ctx) error {
 		return err
 	}
 	answer, err := h.Attempts.Secrets(request.Context(c), a)
+	if err != nil {
+		return err
+	}
+	c.Set(fiber.HeaderCacheControl, "no-store")
+	return c.JSON(answer)
+}
+
+func (h *Handlers) getCredential(c *fiber.Ctx) error {
+	a, err := h.authenticateAttempt(c)
+	if err != nil {
+		return err
+	}
+	answer, err := h.Attempts.Credential(request.Context(c), a, strings.Clone(c.Params("name")))
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,9 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 		return httperror.NotFound("the job has no such parameter")
 	}
 	in := nthInput(j, declared.Name, n)
+	if err := h.Jobs.FetchInput(request.Context(c), j, in); err != nil {
+		return err
+	}
 	open := func() (*jobs.File, error) {
 		f, err := h.Jobs.OpenInput(j, declared.Name, n)
 		if err == nil {
@@ -130,7 +133,7 @@ func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store 
 	if in == nil {
 		return request.ParseValue(c, name, request.FormLimits())
 	}
-	if request.MediaType(c.Get(fiber.HeaderContentType)) != filelist.TarType {
+	if jobs.MediaType(c.Get(fiber.HeaderContentType)) != filelist.TarType {
 		file := userapi.PlannedFile{Input: in.Name, Name: "the file", Size: request.Length(c)}
 		if err := store.CheckFiles(j.Definition, []userapi.PlannedFile{file}); err != nil {
 			return nil, err

@@ -70,6 +70,9 @@ func (h *Handlers) sendResult(c *fiber.Ctx, j *jobs.Job, o *command.Output, url 
 		h.linkProvenance(c, prov.ResultID(j.Id, o.Id))
 		return h.sendManifest(c, j, o, url)
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err
@@ -94,6 +97,9 @@ func (h *Handlers) getResultFile(c *fiber.Ctx) error {
 		return err
 	}
 
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResultFile(request.Context(c), j, o, path)
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ type accountPage struct {
 	Name, FullName, Email, Roles, Groups string
 
 	Jobs, Space         usedLimit
+	Uploads             *uploadSection
 	Largest, Expiring   []storedJob
 	ConfirmURL, KeepURL string
 
@@ -36,6 +37,7 @@ type accountPage struct {
 	PasswordURL      string
 	NewToken         string // shown once
 	Providers        providerTable
+	Credentials      *credentialSection
 
 	Root string // for links to the manual
 }
@@ -72,10 +74,10 @@ type tokenRow struct {
 	Current          bool // the page was requested with it
 }
 
-func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "") }
+func (h *Handlers) getAccount(c *fiber.Ctx) error { return h.sendAccount(c, "", credentialSection{}) }
 
-// sendAccount sends the page, with a new token if there is one.
-func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string) error {
+// sendAccount sends the page, with a new token if there is one, and with the outcome of a form about credentials.
+func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string, outcome credentialSection) error {
 	p := request.Principal(c)
 	u, err := h.Accounts.Usage(request.Context(c), p, p.Owner())
 	if err != nil {
@@ -92,7 +94,13 @@ func (h *Handlers) sendAccount(c *fiber.Ctx, newToken string) error {
 		TokensURL: page.Path(c, "account", "tokens"), PasswordURL: page.Path(c, "password"), NewToken: newToken,
 		Providers: h.providerTable(c, u.User),
 	}
+	if content.Uploads, err = h.uploadSection(c); err != nil {
+		return err
+	}
 	if err := h.addTokens(c, content); err != nil {
+		return err
+	}
+	if content.Credentials, err = h.credentialSection(c, outcome); err != nil {
 		return err
 	}
 	return h.pages.Send(c, "account", page.Page{Title: "Account", Section: "account", Content: content})
@@ -218,7 +226,7 @@ func (h *Handlers) postToken(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.sendAccount(c, token)
+	return h.sendAccount(c, token, credentialSection{})
 }
 
 // postRevoke revokes a token, or ends a session.

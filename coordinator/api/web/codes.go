@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/definition"
+	"consort/shared/markdown"
 	"consort/shared/uws"
 )
 
@@ -228,7 +229,7 @@ func isTest(d *definitions.Published) int {
 
 // firstSentence returns the first sentence of a description.
 func firstSentence(text string) string {
-	text = strings.Join(strings.Fields(text), " ")
+	text = markdown.Plain(text)
 	if i := strings.Index(text, ". "); i >= 0 {
 		return text[:i+1]
 	}

@@ -37,8 +37,8 @@ func (h *Handlers) sendLogin(c *fiber.Ctx, p loginPage) error {
 	})
 }
 
-// credentials are the fields of a login.
-type credentials struct{ username, password, token, next string }
+// loginFields are the fields of a login.
+type loginFields struct{ username, password, token, next string }
 
 // formLimits are those of the forms for logins and passwords.
 var formLimits = request.Limits{Form: 16 << 10, Value: 4 << 10}
@@ -60,7 +60,7 @@ func takeFields(c *fiber.Ctx, fields map[string]*string) error {
 // postLogin starts a session. Programs get 200 with the cookie, or 401 (AuthVO 1.0, tls-with-password). Browsers get
 // the next page, or the login page again.
 func (h *Handlers) postLogin(c *fiber.Ctx) error {
-	var f credentials
+	var f loginFields
 	err := takeFields(c, map[string]*string{
 		"username": &f.username, "password": &f.password, "token": &f.token, "next": &f.next,
 	})
@@ -79,7 +79,7 @@ func (h *Handlers) postLogin(c *fiber.Ctx) error {
 	return page.SeeOther(c, localAddress(c, f.next))
 }
 
-func (h *Handlers) logIn(c *fiber.Ctx, f credentials) (session string, err error) {
+func (h *Handlers) logIn(c *fiber.Ctx, f loginFields) (session string, err error) {
 	if f.token != "" {
 		return h.Accounts.LoginByToken(request.Context(c), strings.TrimSpace(f.token), request.Client(c))
 	}
@@ -88,7 +88,7 @@ func (h *Handlers) logIn(c *fiber.Ctx, f credentials) (session string, err error
 
 // sendLoginError shows a failed login on the login page. The status is not 401, because browsers would ask for a
 // password in a window of their own.
-func (h *Handlers) sendLoginError(c *fiber.Ctx, f credentials, err error) error {
+func (h *Handlers) sendLoginError(c *fiber.Ctx, f loginFields, err error) error {
 	answer := httperror.Classify(err)
 	if !page.WantsHTML(c) || answer.Status != http.StatusUnauthorized && answer.Status != http.StatusTooManyRequests {
 		return err

@@ -29,9 +29,11 @@ import (
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
+	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
+	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 )
@@ -42,7 +44,9 @@ var templates embed.FS
 // Config has the services that the pages use.
 type Config struct {
 	Accounts    *accounts.Service
+	Credentials *credentials.Service
 	Jobs        *jobs.Service
+	Uploads     *resumable.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler
@@ -89,8 +93,10 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Get("/live", h.getCodesLive)
 	r.Get("/account", h.getAccount)
 	r.Post("/account/keep", h.postKeep)
+	r.Post("/account/uploads", h.postDeleteUpload)
 	r.Post("/account/tokens", h.postToken)
 	r.Post("/account/revoke", h.postRevoke)
+	r.Post("/account/credentials", h.postCredential)
 	r.Post("/account/disconnect", h.postDisconnect)
 
 	r.Get("/jobs", h.getJobs)

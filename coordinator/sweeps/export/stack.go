@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/shared/returned"
 	"consort/shared/table"
@@ -80,6 +81,16 @@ func Stack(
 	s := &stack{
 		Table: Table{name: result, columns: []column{rowColumn()}, notes: notes},
 		ctx:   ctx, jobs: service, result: result, places: map[columnKey]int{}, origins: make([]origin, 1),
+	}
+
+	var unsent []state.Staying
+	for _, i := range rows {
+		if o := resultOf(sheet.Row(i), result); !o.Collection {
+			unsent = append(unsent, jobs.Unsent(sheet.Row(i).Job, o)...)
+		}
+	}
+	if err := service.Fetch(ctx, unsent); err != nil {
+		return nil, err
 	}
 
 	for _, i := range rows {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -155,7 +156,7 @@ func (p *plan) planInput(in *prov.Input) {
 // webAddress returns an absolute address that is a valid id, or "".
 func webAddress(s string) string {
 	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" && u.Scheme != "ftp" {
+	if err != nil || u.Host == "" || !slices.Contains([]string{"https", "http", "ftp", "s3"}, u.Scheme) {
 		return ""
 	}
 	return escapeIRI(u.String())

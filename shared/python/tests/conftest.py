@@ -102,7 +102,7 @@ class Forward(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(self.body[: self.cut])
 
-    do_GET = do_POST = do_PUT = do_DELETE = forward
+    do_GET = do_PATCH = do_POST = do_PUT = do_DELETE = forward
 
 
 @pytest.fixture

@@ -68,6 +68,22 @@ def test_wait_outlasts_an_outage(proxy, endless):
         job.wait()
 
 
+def test_download_waits_for_a_result_on_its_way(proxy, capsys):
+    job = consort.connect(proxy.url, retry_for=0)["probe"](text="x")
+    job.wait()
+    left = [3]
+
+    def on_its_way(answer):
+        if "/results/answer" in answer.path and left[0]:
+            left[0] -= 1
+            answer.status, answer.body = 503, b'{"code": "on-its-way", "detail": "it is on its way; try again later"}'
+
+    proxy.change = on_its_way
+    assert job["answer"].text() == "done\nx\n"
+    assert left == [0]
+    assert capsys.readouterr().err.count("Waiting: it is on its way.\n") == 1
+
+
 def test_no_server(proxy):
     proxy.change = lambda answer: setattr(answer, "body", b"<html>")
     with pytest.raises(consort.ConsortError, match="is it a Consort server"):

@@ -1,12 +1,13 @@
 // The form of a code: the request for programs follows the fields, and uploads show their progress.
 
 import { replace } from "./live";
-import { checkSize, upload } from "./upload";
+import { checkSize, remindOfUpload, upload } from "./upload";
 
 /** enhanceForm adds what needs a script to the form of a code, if the page has one. */
 export function enhanceForm(): void {
   const form = document.querySelector<HTMLFormElement>("form[data-preview]");
   if (!form) return;
+  remindOfUpload(form);
   let timer = 0;
   form.addEventListener("input", () => {
     clearTimeout(timer);

@@ -80,6 +80,7 @@ async function send(file: DOMStringMap): Promise<number> {
   const client = await register();
   const id = `${location.origin}${location.pathname}#result-${file.id}`; // the link differs each time
   const parameters: Value = { url, name: file.name!, [file.samp!.startsWith("image") ? "image-id" : "table-id"]: id };
+  if (file.format) parameters.format = file.format;
   const message: Value = { "samp.mtype": file.samp!, "samp.params": parameters };
   return ((await call("samp.webhub.notifyAll", client, message)) as Value[]).length;
 }

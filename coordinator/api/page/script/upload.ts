@@ -1,5 +1,6 @@
 // Uploads with progress. Without this script, the browser sends the form itself.
 
+import { resumableFrom, sendResumably } from "./resume";
 import { size } from "./size";
 import { duration } from "./times";
 
@@ -19,8 +20,8 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
   const status = showProgress(form);
 
   const request = new XMLHttpRequest();
-  const begun = performance.now();
-  request.upload.onprogress = (e) => status.update(e.loaded, e.total, (performance.now() - begun) / 1000);
+  const cancelled = new AbortController();
+  request.upload.onprogress = (e) => status.update("", e.loaded, e.total);
   request.onerror = () => status.fail("The connection failed. Nothing was created. Try again.");
   request.onload = () => {
     const page = new DOMParser().parseFromString(request.responseText, "text/html");
@@ -35,15 +36,71 @@ export function upload(form: HTMLFormElement, event: SubmitEvent, ready: () => v
     }
   };
   status.cancel.onclick = () => {
+    cancelled.abort();
     request.abort();
     status.remove();
   };
   request.open("POST", form.action);
   request.setRequestHeader("Accept", "text/html");
-  void refusal(form, body).then((message) => {
-    if (message) status.fail(message);
-    else if (status.cancel.isConnected) request.send(body);
-  });
+  refusal(form, body)
+    .then(async (message) => {
+      if (message) return status.fail(message);
+      const rest = await sendLargeFiles(form, body, status, cancelled.signal);
+      if (!cancelled.signal.aborted) request.send(rest);
+    })
+    .catch((error: Error) => status.fail(`Nothing was created: ${error.message}.`));
+}
+
+/** sendLargeFiles sends the large files of a form, and returns its fields with their ids in place of these files. */
+async function sendLargeFiles(
+  form: HTMLFormElement,
+  body: FormData,
+  status: ReturnType<typeof showProgress>,
+  signal: AbortSignal,
+): Promise<FormData> {
+  const rest = new FormData();
+  for (const [name, value] of body) {
+    if (typeof value === "string" || value.size < resumableFrom) {
+      rest.append(name, value);
+      continue;
+    }
+    const progress = (sent: number) => status.update(value.name, sent, value.size);
+    const address = form.dataset.check!.replace(/\/check$/, "");
+    rememberUnfinished(form, value.name);
+    try {
+      rest.append(name, await sendResumably(address, value, { ...status, signal, progress }));
+    } finally {
+      rememberUnfinished(form, "");
+    }
+  }
+  return rest;
+}
+
+/** rememberUnfinished keeps the name of the file that is being sent, for a reload of the page. */
+function rememberUnfinished(form: HTMLFormElement, name: string): void {
+  try {
+    if (name) sessionStorage.setItem(unfinishedKey(form), name);
+    else sessionStorage.removeItem(unfinishedKey(form));
+  } catch {
+    // The browser forbids storage. The upload continues without the reminder, too.
+  }
+}
+
+const unfinishedKey = (form: HTMLFormElement) => "unfinished upload for " + form.dataset.definition!;
+
+/** remindOfUpload says how to continue an upload that a reload has interrupted. A page cannot open the file itself. */
+export function remindOfUpload(form: HTMLFormElement): void {
+  try {
+    const name = sessionStorage.getItem(unfinishedKey(form));
+    if (!name) return;
+    const notice = document.createElement("p");
+    notice.className = "notice unfinished";
+    notice.setAttribute("role", "status");
+    notice.textContent = `The upload of ${name} was interrupted. Choose the same file and run the code to continue it.`;
+    form.append(notice); // where the progress was, because a reload keeps the position of the page
+  } catch {
+    // The browser forbids storage.
+  }
 }
 
 /** refusal returns why the server would refuse large files, for example because of the user's limit, or "". */
@@ -82,6 +139,7 @@ export function checkSize(input: HTMLInputElement): void {
 /** showProgress adds the progress to the end of the form. */
 function showProgress(form: HTMLFormElement) {
   form.querySelector("p[role=alert]")?.remove(); // the error of the last upload
+  for (const old of form.querySelectorAll(".unfinished")) old.remove();
   const box = document.createElement("p");
   box.className = "progress actions";
   const bar = document.createElement("progress");
@@ -94,16 +152,29 @@ function showProgress(form: HTMLFormElement) {
   cancel.textContent = "Cancel";
   box.append(bar, text, cancel);
   form.append(box);
+  const note = document.createElement("p");
+  note.className = "small muted unfinished";
+  note.setAttribute("role", "status");
+  let start = { name: "", loaded: Infinity, time: 0 }; // the rate is that of the bytes since then
+  let amount = "";
 
   return {
     cancel,
-    remove: () => box.remove(),
-    update(loaded: number, total: number, seconds: number) {
+    remove: () => [box, note].forEach((part) => part.remove()),
+    update(name: string, loaded: number, total: number) {
+      if (name !== start.name || loaded <= start.loaded) start = { name, loaded, time: performance.now() };
+      const seconds = (performance.now() - start.time) / 1000;
       bar.max = total;
       bar.value = loaded;
-      const left = Math.ceil((seconds / loaded) * (total - loaded));
+      const left = Math.ceil((seconds / (loaded - start.loaded)) * (total - loaded));
       const wait = loaded === total ? "checking …" : seconds > 1 ? `${duration(left)} left` : "";
-      text.textContent = [`${size(loaded)} of ${size(total)}`, wait].filter(Boolean).join(", ");
+      amount = `${name && name + ": "}${size(loaded)} of ${size(total)}`;
+      text.textContent = [amount, wait].filter(Boolean).join(", ");
+    },
+    activity: (what: string) => void (text.textContent = [amount, what + " …"].filter(Boolean).join(", ")),
+    note: (message: string) => {
+      note.textContent = message;
+      box.after(note);
     },
     fail(message: string) {
       box.className = "error";

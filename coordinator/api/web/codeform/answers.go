@@ -24,11 +24,12 @@ import (
 //	NAME.job             results chosen from a list
 //	NAME.search          words by which that list is made; NAME.searched has those of the list in the form
 //	NAME.sweep           a result of the rows of a sweep
+//	NAME.text            the text box of an input
 //	NAME.vary            is set if each file of an input for several files gets a job of its own
 //	NAME.keep            files that the form has already: a reference, or an encrypted upload
 //	NAME.file            the name of a file that the user has chosen but not sent yet
 //	form.key, form.from  idempotency key, and the job that is run again
-//	form.do              the button, if it is not Run: search, count, try, or enter for the Enter key
+//	form.do              the button, if it is not Run: search, count, try, enter for the Enter key, or one of edit.go
 //	form.user            who opened the form; empty for anonymous
 
 // answers are what a form contains, as the user entered it.
@@ -199,7 +200,7 @@ func (f *codeForm) addEarlierValues(form *request.Form) {
 	inputs := map[string]bool{}
 	for _, field := range f.repetition(slices.Collect(maps.Keys(form.Values))).Fields {
 		in := f.code.Input(field.Name)
-		if in != nil && !in.IsText(definition.ParseReference(field.Value)) && f.earlier.Definition.Input(field.Name) != nil {
+		if in != nil && !in.IsText(in.ParseReference(field.Value)) && f.earlier.Definition.Input(field.Name) != nil {
 			inputs[field.Name] = true
 		} else {
 			form.Add(field.Name, field.Value)

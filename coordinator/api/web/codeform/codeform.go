@@ -35,6 +35,8 @@ type codeForm struct {
 	root      string    // path of the first page, without a trailing slash
 	base      string    // address of the server, for programs
 	earlier   *jobs.Job // the job that is run again; nil if there is none
+
+	store request.Store // for the text of a text box; nil if the request stores nothing
 }
 
 // openForm returns the form for the code in the path.
@@ -133,6 +135,7 @@ func (h *Handlers) readPost(c *fiber.Ctx, store request.Store) (*codeForm, *requ
 	if err != nil {
 		return nil, nil, err
 	}
+	f.store = store
 	_ = f.takeEarlier(form, "form.from") // if it was deleted meanwhile, the form still has its values
 	return f, form, nil
 }
@@ -147,6 +150,10 @@ func (h *Handlers) postForm(c *fiber.Ctx) error {
 	}
 	key := last(form.TakeAll("form.key"))
 	users := form.TakeAll("form.user")
+	if last(form.Values["form.do"]) == tryExample {
+		form.TakeAll("form.do")
+		f.addExamples(form)
+	}
 	a := f.read(form)
 	if len(users) > 0 && users[0] != f.user.Owner() {
 		return f.sendForeign(c, a, key, users[0])

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
+	"consort/shared/markdown"
 	"consort/shared/uws"
 )
 
@@ -54,7 +55,24 @@ func (h *Handlers) getCodeInfo(c *fiber.Ctx) error {
 	for _, phase := range uws.Phases {
 		o.Phases[string(phase)] = page.PhaseWord(string(phase))
 	}
+	o.removeMarkdown()
 	return c.JSON(o)
+}
+
+// removeMarkdown leaves only the text of descriptions: the script adds no HTML to the page of a portal.
+func (o *codeInfo) removeMarkdown() {
+	o.Description = markdown.Plain(o.Description)
+	for i := range o.Inputs {
+		o.Inputs[i].About = markdown.Plain(o.Inputs[i].About)
+	}
+	for i := range o.Results {
+		o.Results[i].About = markdown.Plain(o.Results[i].About)
+	}
+	for _, fields := range [][]field{o.Common, o.Advanced} {
+		for i := range fields {
+			fields[i].About = markdown.Plain(fields[i].About)
+		}
+	}
 }
 
 // sendDescription shows a code to somebody who must log in to run it.

@@ -36,6 +36,9 @@ type inputAnswer struct {
 	unsent  []string                       // names of files that the user has chosen, but that are not sent yet
 	texts   map[definition.Source][]string // references by their source
 
+	editor *editor   // nil if the input has no text box
+	edited *keptFile // its text as a file, if it is the chosen source and not empty
+
 	sweep string // sweep:NAME/RESULT
 	each  bool   // each file gets a job, although the input can have several
 
@@ -86,12 +89,16 @@ func (f *codeForm) readInput(a *answers, in *definition.Input, form *request.For
 			answer.uploads = append(answer.uploads, u)
 		}
 	}
+	isFirst, hasUpload := answer.from == "", len(answer.uploads) > 0
 	if in.Multiplicity.Many() {
 		answer.from = ""
 	} else if answer.from == "" {
 		answer.from = answer.source(in)
 	}
 	f.keepUploads(answer, in)
+	if in.Edit {
+		f.readEditor(a, answer, in, form, isFirst, hasUpload && answer.from == fromKept)
+	}
 	return answer
 }
 
@@ -119,7 +126,7 @@ func (f *codeForm) readReferences(answer *inputAnswer, in *definition.Input, for
 			continue
 		}
 		text = f.Jobs.ResolveLink(f.ctx, f.user, in, text)
-		kind := definition.ParseReference(text).Kind
+		kind := in.ParseReference(text).Kind
 		if kind == definition.FromID && !in.Takes(kind) { // the form has no field for it
 			kind = definition.FromJob
 		}
@@ -190,13 +197,17 @@ func (f *codeForm) readKept(in *definition.Input, value string) (keptFile, bool)
 
 // chosen returns the files that count: references and uploads.
 func (answer *inputAnswer) chosen(in *definition.Input) (references []string, uploads []jobs.Upload) {
+	var files []keptFile
 	if answer.from == "" || answer.from == fromKept {
-		for _, k := range answer.kept {
-			if k.upload != nil {
-				uploads = append(uploads, *k.upload)
-			} else {
-				references = append(references, k.reference)
-			}
+		files = answer.kept
+	} else if answer.edited != nil {
+		files = []keptFile{*answer.edited}
+	}
+	for _, k := range files {
+		if k.upload != nil {
+			uploads = append(uploads, *k.upload)
+		} else {
+			references = append(references, k.reference)
 		}
 	}
 	for _, kind := range definition.Sources {
@@ -222,7 +233,10 @@ func fileLabel(name string, size int64) string {
 }
 
 // earlierFile is a file that the earlier job had as an input.
-type earlierFile struct{ input, reference, label string }
+type earlierFile struct {
+	input, reference, label string
+	stored                  jobs.Upload // empty for a folder, and for a result that has stayed at a site
+}
 
 // earlierFiles returns the files of the earlier job. Those from a URL are fetched again, so the form shows the URL.
 func (f *codeForm) earlierFiles() []earlierFile {
@@ -235,7 +249,10 @@ func (f *codeForm) earlierFiles() []earlierFile {
 		if in.Source == command.Input_JOB && in.FromJob == "" {
 			continue // the user may not read the job that made it
 		}
-		file := earlierFile{in.Name, references[i], fileLabel(in.FileName, in.Size)}
+		file := earlierFile{input: in.Name, reference: references[i], label: fileLabel(in.FileName, in.Size)}
+		if in.Folder == nil && !in.Stayed {
+			file.stored = jobs.Upload{FileName: in.FileName, Content: content.File{SHA256: in.Sha256, Size: in.Size}}
+		}
 		if in.Source == command.Input_URL {
 			file.reference = in.Url
 			if declared := f.code.Input(in.Name); declared != nil {
@@ -262,7 +279,7 @@ func (f *codeForm) earlierLabel(input, reference string) string {
 // known type of file, such as CSV, is not meant for one.
 func folderInput(d *definition.Definition) string {
 	for _, in := range d.Inputs {
-		if d.FolderProblem(&in) == "" && accept(in.ContentType) == "" {
+		if d.FolderProblem(&in) == "" && accept(in.ContentType) == "" && !in.Edit && in.Schema == "" {
 			return in.Name
 		}
 	}
@@ -286,6 +303,7 @@ type inputField struct {
 	Accept                 string
 	MaxSize                int64
 	Error                  string
+	Editor                 *editor
 }
 
 func (answer *inputAnswer) field(in *definition.Input, results *resultList, problem string) inputField {
@@ -297,8 +315,11 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 		URLs: strings.Join(answer.texts[definition.FromURL], "\n"),
 		ByID: has(definition.FromID), IDs: strings.Join(answer.texts[definition.FromID], "\n"),
 		AsText: in.AsText, DefaultText: in.Default,
-		Accept: accept(in.ContentType), MaxSize: int64(jobs.UploadLimit(in)),
-		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem,
+		Accept: accept(in.ContentType),
+		Search: answer.search, Each: answer.each, Sweeps: results.sweeps(), Error: problem, Editor: answer.editor,
+	}
+	if answer.editor != nil && answer.editor.Mistakes != nil {
+		shown.Error = "" // they are below the text box, where they follow the text
 	}
 	for _, k := range answer.kept {
 		shown.Kept = append(shown.Kept, choice{k.value, k.label, true})
@@ -321,6 +342,9 @@ func (answer *inputAnswer) field(in *definition.Input, results *resultList, prob
 // sources returns the sources from which the user chooses one.
 func (answer *inputAnswer) sources(in *definition.Input, hasSweeps bool) []choice {
 	var all []choice
+	if in.Edit {
+		all = append(all, choice{Value: fromEdit, Title: "Edit here"})
+	}
 	if n := len(answer.kept); n == 1 {
 		all = append(all, choice{Value: fromKept, Title: "Keep " + answer.kept[0].label})
 	} else if n > 1 {
@@ -380,6 +404,7 @@ var fileTypes = map[string]struct{ name, endings string }{
 	"application/fits":          {"FITS", ".fits,.fit,.fts"},
 	"application/x-votable+xml": {"VOTable", ".vot,.xml"},
 	"application/json":          {"JSON", ".json"},
+	"application/yaml":          {"YAML", ".yaml,.yml"},
 	"text/plain":                {"text", ".txt,.dat"},
 }
 

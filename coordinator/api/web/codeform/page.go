@@ -24,6 +24,7 @@ type formPage struct {
 	CodesURL, Action   string
 	Preview            string // address that answers with the parts that depend on the values
 	Key, User          string
+	HasExample         bool
 	Earlier            *earlierJob
 	Problems           []formProblem
 	Inputs             []inputField
@@ -114,9 +115,10 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	for i := range f.code.Inputs {
 		in := &f.code.Inputs[i]
 		p.Inputs = append(p.Inputs, a.inputs[in.Name].field(in, results[in.Name], errors[strings.ToLower(in.Name)]))
+		p.Inputs[len(p.Inputs)-1].MaxSize = int64(f.Jobs.UploadLimit(in))
 	}
 	p.Ref, p.CheckURL = f.ref, f.path("api", "v1", "uploads", "check")
-	p.FolderInput = folderInput(f.code)
+	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample()
 	changes := f.changes(a)
 	for i := range f.code.Parameters {
 		param := &f.code.Parameters[i]

@@ -109,7 +109,7 @@ func isReference(in *definition.Input, text string) bool {
 	one := *in
 	one.Multiplicity = definition.Multiplicity{Max: 1}
 	code := definition.Definition{Inputs: []definition.Input{one}}
-	_, problems := code.CheckInputs(map[string][]definition.Reference{in.Name: {definition.ParseReference(text)}}, false)
+	_, problems := code.CheckInputs(map[string][]definition.Reference{in.Name: {in.ParseReference(text)}}, false)
 	return len(problems) == 0 && !strings.HasPrefix(strings.TrimSpace(text), "@")
 }
 

@@ -3,6 +3,7 @@
 //	codeform.go  the steps: show the form, check it, create the job
 //	answers.go   what the user has entered
 //	inputs.go    the files of a job: uploads, addresses, results of earlier jobs
+//	edit.go      the text box of an input, and the examples of a code
 //	results.go   the lists of results from which the user chooses
 //	sweep.go     many jobs from one form: vary.go and table.go read what varies, earliersweep.go fills it in
 //	page.go      what the page shows

@@ -88,8 +88,9 @@ func (f *codeForm) addSettings(p *formPage, a *answers, errors map[string]string
 			usual := f.code.Duration.Default.String()
 			add(text(s.Field, s.Title, s.About+" At most "+f.code.Duration.Max.Text(), cmp.Or(shown.Value, usual), usual))
 			for _, kind := range f.resourceKinds() {
-				usual, least, most := kind.Limits(f.code.Limits)
-				add(text(kind.Field(), kind.Title, least+" to "+most, cmp.Or(last(a.values[kind.Field()]), usual), usual))
+				usual, _, _ := kind.Limits(f.code.Limits)
+				allowed := kind.Allowed(f.code.Limits)
+				add(text(kind.Field(), kind.Title, allowed, cmp.Or(last(a.values[kind.Field()]), usual), usual))
 			}
 		default:
 			add(shown)

@@ -33,6 +33,9 @@ import (
 //	form.count    the number of jobs that the button Run names
 const nameField = "form.name"
 
+// unsentSHA256 stands for a file that is not stored yet. Any SHA-256 will do for a count.
+var unsentSHA256 = strings.Repeat("0", 64)
+
 // isSweep reports whether something varies.
 func (f *codeForm) isSweep(a *answers) bool {
 	inputVaries := func(in definition.Input) bool { return a.inputs[in.Name].varies(&in) }
@@ -108,15 +111,15 @@ func (f *codeForm) orderAsBefore(s *submit) {
 func (s *submit) addInput(in *definition.Input, a *answers) {
 	answer := a.inputs[in.Name]
 	values, uploads := answer.chosen(in)
-	for _, name := range answer.unsentFiles() { // any SHA-256 will do for a count
-		unsent := jobs.Upload{FileName: name, Content: content.File{SHA256: strings.Repeat("0", 64)}}
-		uploads, s.hasUnsent = append(uploads, unsent), true
+	for _, name := range answer.unsentFiles() {
+		unsent := jobs.Upload{FileName: name, Content: content.File{SHA256: unsentSHA256}}
+		uploads = append(uploads, unsent)
 	}
 	var files []string
 	for i, u := range uploads {
 		key := fmt.Sprintf("%s/%d/%s", in.Name, i, cmp.Or(u.FileName, in.Name))
 		s.Files[key] = userapi.SweepFile{SHA256: u.Content.SHA256, Size: u.Content.Size, ContentType: u.ContentType}
-		files = append(files, "@"+key)
+		files, s.hasUnsent = append(files, "@"+key), s.hasUnsent || u.Content.SHA256 == unsentSHA256
 	}
 
 	delete(s.Values, in.Name)

@@ -7,16 +7,21 @@ import (
 
 // BlockPreviews takes all slots for previews until the test ends, and sets how long pages wait for one. Call it before
 // the server starts.
-func BlockPreviews(t *testing.T, wait time.Duration) {
-	before := previewTime
-	previewTime = wait
+func BlockPreviews(t *testing.T, wait time.Duration) { block(t, previewSlots, &previewTime, wait) }
+
+// BlockDrawing is BlockPreviews for images, plots and documents.
+func BlockDrawing(t *testing.T, wait time.Duration) { block(t, drawSlots, &drawTime, wait) }
+
+func block(t *testing.T, slots chan struct{}, limit *time.Duration, wait time.Duration) {
+	before := *limit
+	*limit = wait
 	for range maxParallel {
-		previewSlots <- struct{}{}
+		slots <- struct{}{}
 	}
 	t.Cleanup(func() {
 		for range maxParallel {
-			<-previewSlots
+			<-slots
 		}
-		previewTime = before
+		*limit = before
 	})
 }

@@ -138,7 +138,7 @@ func (v *jobView) send(c *fiber.Ctx, change func(*sharePanel)) error {
 	} else {
 		content.Link = v.linkPanel(c, d, d.Sharing.FindLink(v.user.Link))
 	}
-	p := page.Page{Title: d.title(), Section: "jobs", Content: content, Connect: []string{page.SampHub}}
+	p := page.Page{Title: d.title(), Section: "jobs", Content: content, Connect: []string{page.SampHub}, HasFrames: true}
 	if !d.ended() {
 		p.Live = v.path("jobs", v.id, "live") + "?" + string(c.Context().QueryArgs().QueryString()) +
 			"&have=" + live.Fingerprint(parts)

@@ -231,7 +231,7 @@ func TestHostileResults(t *testing.T) {
 	html := w.alice.Open(200, job)
 	id := job[len("/jobs/"):]
 	image := "/rest/trial/" + id + "/results/answer"
-	coordtest.CheckHas(t, html, `<img src="`+image+`"`, "&lt;script&gt;alert(2)&lt;/script&gt;", "3 files",
+	coordtest.CheckHas(t, html, `<img src="`+image+`"`, `<iframe sandbox src="`+job+"/view?result=side", "3 files",
 		"&#34;&gt;&lt;img src=x onerror=alert(3)&gt;")
 	checkLacks(t, html, "<script>alert", "<img src=x")
 	for _, path := range []string{image, "/rest/trial/" + id + "/results/side"} {

@@ -3,6 +3,7 @@ package jobpage
 import (
 	"encoding/json"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -13,6 +14,7 @@ import (
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/pki"
 )
 
@@ -24,6 +26,7 @@ var errNoLink = httperror.NotFound("this link is not valid any more; open the pa
 type fileLink struct {
 	Job, Result string
 	User        auth.Principal
+	AsVOTable   bool `json:",omitempty"` // a table of text is converted
 }
 
 // signLink returns a token that contains a link.
@@ -54,9 +57,18 @@ func (h *Handlers) getLink(c *fiber.Ctx) error {
 		return httperror.NotFound("the job has no such file")
 	}
 	c.Set(fiber.HeaderCacheControl, "no-store")
-	address := request.Base(c) + request.EscapePath("open", request.CleanFileName(o.FileName))
-	key := h.signLink(fileLink{j.Id, o.Id, page.LinkUser(request.Principal(c))}, time.Now())
-	return c.SendString(address + "?key=" + key) // the log has no queries
+	address := request.Base(c) + request.EscapePath("open", jobs.CleanFileName(o.FileName))
+	link := fileLink{
+		Job: j.Id, Result: o.Id, User: page.LinkUser(request.Principal(c)), AsVOTable: c.Query("as") == "votable",
+	}
+	if link.AsVOTable {
+		address += ".vot"
+	}
+	address += "?key=" + h.signLink(link, time.Now()) // the log has no queries
+	if hdu := c.QueryInt("hdu"); hdu > 0 {
+		address += "#" + strconv.Itoa(hdu) // as TOPCAT names an HDU
+	}
+	return c.SendString(address)
 }
 
 // openLink answers with the file of a link. Whoever has the link may read it. The name in the address is only for
@@ -77,9 +89,15 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 	if o == nil {
 		return errNoLink
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResult(j, o)
 	if err != nil {
 		return err
+	}
+	if link.AsVOTable {
+		return sendAsVOTable(c, f)
 	}
 	return response.SendFile(c, f)
 }

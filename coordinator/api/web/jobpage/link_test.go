@@ -11,7 +11,7 @@ import (
 func TestLinksEnd(t *testing.T) {
 	h := &Handlers{Config: Config{LinkKey: []byte("key")}}
 	now := time.Unix(1_700_000_000, 0)
-	link := fileLink{"j1", "a/b", auth.Principal{Name: "ada", Link: "00ff"}}
+	link := fileLink{Job: "j1", Result: "a/b", User: auth.Principal{Name: "ada", Link: "00ff"}}
 	token := h.signLink(link, now)
 	for _, c := range []struct {
 		name  string

@@ -5,9 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/coordinator/preview"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -20,6 +25,36 @@ var previewTime = 2 * time.Second
 
 // previewSlots has an element for each preview that is being made.
 var previewSlots = make(chan struct{}, maxParallel)
+
+// drawTime limits the time for an image, a plot, a document or the types of a table, with the wait for a slot.
+var drawTime = 30 * time.Second
+
+// drawSlots is previewSlots for these. They take longer, and must not keep pages waiting.
+var drawSlots = make(chan struct{}, maxParallel)
+
+// withinLimits calls work when there is a slot for it. Its context ends after drawTime, or when the client has left.
+func withinLimits(c *fiber.Ctx, work func(context.Context) error) error {
+	ctx, stop := request.ClientContext(c)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, drawTime)
+	defer cancel()
+
+	var err error
+	select {
+	case drawSlots <- struct{}{}:
+		defer func() { <-drawSlots }()
+		err = work(ctx)
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &httperror.Error{
+			Status: fiber.StatusServiceUnavailable, Code: siteapi.CodeBusy,
+			Message: "the preview took too long; try again later, or download the file",
+		}
+	}
+	return err
+}
 
 // makePreview makes a preview when there is a slot for it.
 func makePreview(ctx context.Context, f *jobs.File, rows int) (*preview.Preview, error) {

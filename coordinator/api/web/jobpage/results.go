@@ -1,16 +1,13 @@
 package jobpage
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -52,22 +49,28 @@ type resultView struct {
 	ShowURL           string // shows more of it; "" if all is shown
 	ShowText          string
 	Preview           *filePreview
+	Stay              string // where it is, if the coordinators do not have it
 
-	Members     []memberView // of a collection
+	Pictures    []pictureView // of a collection
+	Members     []memberView  // its other files
 	MoreMembers int64
 
-	// For programs that the script finds by SAMP.
-	MessageType, LinkURL string
+	Sending *sending // nil if no program can load it
 }
 
 // memberView is a file of a collection, or a folder, which has no URL.
-type memberView struct{ Path, URL, Size string }
+type memberView struct {
+	Path, URL, Size string
+	ViewURL         string // shows a document
+}
 
 // filePreview is a preview with the addresses of its images.
 type filePreview struct {
 	*preview.Preview
 	Alt      string
 	ImageURL string
+	PlotURL  string
+	FrameURL string // of a document
 	HDUs     []hduView
 	MoreHDUs string // "2 more HDUs."
 	Rows     string // "8 of 1 209 rows"
@@ -78,6 +81,8 @@ type hduView struct {
 	preview.HDU
 	Number   int
 	ImageURL string
+	PlotURL  string
+	Sending  *sending
 	Size     string // of an image
 	Rows     string // of a table
 }
@@ -85,6 +90,9 @@ type hduView struct {
 // renderResults returns the results as HTML. It makes them only once for each state of the job.
 func (v *jobView) renderResults(ctx context.Context, d *jobData, hasLog bool) (string, error) {
 	key := fmt.Sprint(d.ResultsEpoch, d.Phase, d.Incomplete, hasLog, d.Notes())
+	if unsent := jobs.Unsent(d.Id, d.Results.GetOutputs()...); len(unsent) > 0 {
+		key += fmt.Sprint(d.Version)
+	}
 	if v.resultsOf == key {
 		return v.results, nil
 	}
@@ -120,7 +128,9 @@ func (v *jobView) makeResults(ctx context.Context, d *jobData, hasLog bool) (*jo
 		r.Files = append(r.Files, *v.resultView(ctx, until, d, o, i < maxPreviews || o.Id == v.options.Show))
 		total += o.Size
 	}
-	r.Size = page.Bytes(total)
+	if r.Size = page.Bytes(total); len(jobs.Unsent(d.Id, d.Results.Outputs...)) > 0 {
+		r.DownloadURL = "" // one click must not move terabytes
+	}
 	return r, ctx.Err()
 }
 
@@ -146,10 +156,16 @@ func (v *jobView) resultView(
 	if declared := d.Definition.Output(o.Id); declared != nil {
 		r.Name, r.Description = cmp.Or(declared.Title, o.Id), declared.Description
 	}
+	if o.Stay.IsUnsent() {
+		return v.stayingView(d, o, r)
+	}
 	show := "?" + url.Values{"show": {o.Id}}.Encode() + "#" + r.Element
 	if o.Collection {
 		r.URL = v.path("jobs", d.Id, "results.zip") + "?" + url.Values{"result": {o.Id}}.Encode()
-		v.addMembers(ctx, d, o, r, show)
+		if !open {
+			until = time.Time{}
+		}
+		v.addMembers(ctx, until, d, o, r, show)
 		return r
 	}
 
@@ -167,27 +183,22 @@ func (v *jobView) resultView(
 		if o.Id == v.options.Show {
 			r.Preview = noteOnly("The preview took too long. Try again later, or download the file.")
 		}
-	case r.Preview.Costly && r.Preview.ImageURL == "":
+	case r.Preview.Costly && r.Preview.ImageURL == "" && r.Preview.FrameURL == "":
 		r.ShowURL = show
 	case r.Preview.MoreHDUs != "":
 		r.ShowURL = show
 	case rows == fewRows && r.Preview.hasMoreRows():
 		r.ShowURL, r.ShowText = show, fmt.Sprintf("Show %d", manyRows)
 	}
-	if r.MessageType = messageType(r.Preview, o.ContentType); r.MessageType != "" {
-		r.LinkURL = v.path("jobs", d.Id, "link") + "?" + url.Values{"result": {o.Id}}.Encode()
-	}
+	v.addSending(r, o.Size)
 	return r
 }
 
-func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output, r *resultView, show string) {
-	r.FileName = page.Number(o.Files) + " files"
-	if o.Files == 1 {
-		r.FileName = "1 file"
-	}
-	if o.Folder {
-		r.FileName = "folder " + o.FileName + ", " + r.FileName
-	}
+// addMembers lists the first files of a collection. It makes previews of them until a time.
+func (v *jobView) addMembers(
+	ctx context.Context, until time.Time, d *jobData, o *command.Output, r *resultView, show string,
+) {
+	r.FileName = filesText(o)
 	n := fewMembers
 	if o.Id == v.options.Show {
 		n = manyMembers
@@ -199,6 +210,7 @@ func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output,
 		r.Preview, r.ShowURL, r.ShowText = v.previewError(ctx, err), show, "Show"
 		return
 	}
+	v.addIndex(ctx, until, d, o, r)
 	r.MoreMembers = o.Files
 	for _, m := range members {
 		if m.IsFolder() {
@@ -206,13 +218,13 @@ func (v *jobView) addMembers(ctx context.Context, d *jobData, o *command.Output,
 			continue
 		}
 		r.MoreMembers--
-		r.Members = append(r.Members, memberView{
-			Path: m.Path, Size: page.Bytes(m.Size),
-			URL: v.path("rest", d.Job.Job.Definition, d.Id, "results", o.Id, m.Path),
-		})
+		v.addMember(ctx, until, d, r, m)
 	}
 	if r.MoreMembers > 0 && n == fewMembers {
 		r.ShowURL, r.ShowText = show, fmt.Sprintf("Show %s", page.Number(min(o.Files, manyMembers)))
+	} else if n == fewMembers && (time.Now().After(until) && slices.ContainsFunc(members, mayBePicture) ||
+		r.Preview != nil && r.Preview.Costly) {
+		r.ShowURL = show
 	}
 }
 
@@ -256,6 +268,12 @@ func (v *jobView) preview(
 	if made.Image != "" && (!made.Costly || rows == manyRows) {
 		p.ImageURL = fileURL
 	}
+	if made.Document != "" && (!made.Costly || rows == manyRows) {
+		p.FrameURL = v.path("jobs", v.id, "view") + "?" + image.Encode()
+	}
+	if made.HasPlot {
+		p.PlotURL = v.path("jobs", v.id, "plot") + "?" + image.Encode()
+	}
 	if made.Table != nil {
 		formatUnits(made.Table)
 		p.Rows = countRows(made.Table)
@@ -281,9 +299,12 @@ func previewFile(f *jobs.File) preview.File {
 
 func (v *jobView) hduView(i int, hdu preview.HDU, image url.Values) hduView {
 	h := hduView{HDU: hdu, Number: i}
+	image.Set("hdu", strconv.Itoa(i))
 	if hdu.HasImage {
-		image.Set("hdu", strconv.Itoa(i))
 		h.ImageURL = v.path("jobs", v.id, "image") + "?" + image.Encode()
+	}
+	if hdu.HasPlot {
+		h.PlotURL = v.path("jobs", v.id, "plot") + "?" + image.Encode()
 	}
 	if hdu.Table != nil {
 		formatUnits(hdu.Table)
@@ -291,8 +312,13 @@ func (v *jobView) hduView(i int, hdu preview.HDU, image url.Values) hduView {
 	}
 	if hdu.Kind == "image" {
 		h.Size = fmt.Sprintf("%s × %s pixels", page.Number(hdu.Width), page.Number(hdu.Height))
-		if hdu.Planes > 1 {
+		switch {
+		case hdu.Planes > 1 && hdu.HasImage:
+			h.Size += fmt.Sprintf(", plane %s of %s", page.Number(hdu.Plane+1), page.Number(hdu.Planes))
+		case hdu.Planes > 1 && hdu.HasPlot && hdu.Width*hdu.Height > 1:
 			h.Size += fmt.Sprintf(", first of %s planes", page.Number(hdu.Planes))
+		case hdu.Planes > 1:
+			h.Size += fmt.Sprintf(", %s planes", page.Number(hdu.Planes))
 		}
 	}
 	return h
@@ -331,29 +357,11 @@ func (p *filePreview) hasMoreRows() bool {
 	return false
 }
 
-// messageType returns the SAMP message with which programs load a file, or "".
-func messageType(p *filePreview, contentType string) string {
-	switch {
-	case p == nil:
-		return ""
-	case p.FITS != nil:
-		for _, hdu := range p.FITS.HDUs {
-			if hdu.Kind == "image" && hdu.Width > 0 {
-				return "image.load.fits"
-			}
-		}
-		return "table.load.fits"
-	case p.Table != nil && strings.Contains(contentType, "votable"):
-		return "table.load.votable"
-	}
-	return ""
-}
-
 // mainInput shows a preview of the main input, while there are no results. The facts have its name, size and link.
 func (v *jobView) mainInput(ctx context.Context, until time.Time, d *jobData) *jobResults {
 	for _, in := range d.Spec.Inputs {
 		declared := d.Definition.Input(in.Name)
-		if in.Sha256 == "" || in.Folder != nil || declared == nil || declared.Usage != "Main" {
+		if in.Sha256 == "" || in.Folder != nil || in.Stayed || declared == nil || declared.Usage != "Main" {
 			continue
 		}
 		f, err := v.Jobs.OpenInput(d.Job, in.Name, 0)
@@ -363,63 +371,4 @@ func (v *jobView) mainInput(ctx context.Context, until time.Time, d *jobData) *j
 		return &jobResults{Title: "Preview of " + cmp.Or(in.FileName, in.Name), Files: []resultView{file}}
 	}
 	return new(jobResults)
-}
-
-// getImage answers with an image of a FITS file as PNG.
-func (h *Handlers) getImage(c *fiber.Ctx) error {
-	j, err := h.readJob(c)
-	if err != nil {
-		return err
-	}
-	f, err := h.openImageFile(c, j)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	hdu, _ := strconv.Atoi(c.Query("hdu"))
-	stretch := cmp.Or(c.Query("stretch"), "asinh")
-
-	side := preview.MaxSide
-	if c.Query("size") == "small" {
-		side = smallSide
-	}
-
-	options := sha256.Sum256([]byte(fmt.Sprintf("%s %d %s %d", f.SHA256, hdu, stretch, side)))
-	etag := `"` + hex.EncodeToString(options[:16]) + `"`
-	c.Set(fiber.HeaderETag, etag)
-	c.Set(fiber.HeaderCacheControl, "private, max-age=3600")
-	if c.Get(fiber.HeaderIfNoneMatch) == etag {
-		return c.SendStatus(fiber.StatusNotModified)
-	}
-
-	ctx, stop := request.ClientContext(c)
-	defer stop()
-	var png bytes.Buffer
-	err = preview.FITSImage(ctx, &png, previewFile(f), hdu, side, stretch)
-	if errors.Is(err, preview.ErrNoImage) && c.Query("hdu") == "" { // many files begin with an empty HDU
-		err = preview.FITSImage(ctx, &png, previewFile(f), 1, side, stretch)
-	}
-	if errors.Is(err, preview.ErrNoImage) || errors.Is(err, preview.ErrStretch) {
-		return httperror.NotFound(err.Error())
-	}
-	if err != nil {
-		return err
-	}
-	c.Set(fiber.HeaderContentType, "image/png")
-	return c.Send(png.Bytes())
-}
-
-// smallSide is the size in pixels of an image for the table of a sweep.
-const smallSide = 96
-
-// openImageFile opens the result or the input that a request names.
-func (h *Handlers) openImageFile(c *fiber.Ctx, j *jobs.Job) (*jobs.File, error) {
-	if input := c.Query("input"); input != "" {
-		return h.Jobs.OpenInput(j, input, 0)
-	}
-	o := j.Output(c.Query("result"))
-	if o == nil {
-		return nil, httperror.NotFound("the job has no such file")
-	}
-	return h.Jobs.OpenResult(j, o)
 }

@@ -5,6 +5,10 @@
 //	timeline.go  the stages of its attempts
 //	log.go       the log; loglines.go reads its lines
 //	results.go   results and their previews; zip.go and link.go send them
+//	gallery.go   the pictures of a collection
+//	images.go    pictures of FITS images, and plots of spectra
+//	documents.go reports, notebooks and PDF in their frames
+//	samp.go      what can be sent to TOPCAT and Aladin
 //	previews.go  limits and errors of previews
 //	notify.go    whether the owner gets a mail when the job is done
 //	share.go     who else can read the job; sharedresults.go has the addresses for programs
@@ -69,6 +73,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/jobs/:id/share", h.postShare)
 	r.Get("/jobs/:id/open", h.openSharedJob)
 	r.Get("/jobs/:id/image", h.getImage)
+	r.Get("/jobs/:id/plot", h.getPlot)
+	r.Get("/jobs/:id/view", h.getDocument)
 	r.Get("/jobs/:id/link", h.getLink)
 	r.Get("/jobs/:id/results.zip", h.getResultsZip)
 	r.Get("/open/:name", h.openLink)

@@ -66,6 +66,9 @@ func (h *Handlers) getSharedFile(c *fiber.Ctx) error {
 		return err
 	}
 
+	if err := h.Jobs.FetchResults(request.Context(c), j, o); err != nil {
+		return err
+	}
 	f, err := h.Jobs.OpenResultFile(request.Context(c), j, o, path)
 	if err != nil {
 		return err

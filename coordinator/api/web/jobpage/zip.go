@@ -38,6 +38,9 @@ func (h *Handlers) sendZip(c *fiber.Ctx, j *jobs.Job, id string) error {
 		}
 		outputs, folder = []*command.Output{o}, folder+"-"+o.Id
 	}
+	if err := h.Jobs.FetchResults(request.Context(c), j, outputs...); err != nil {
+		return err
+	}
 	if j.Incomplete {
 		folder += "-incomplete"
 	}

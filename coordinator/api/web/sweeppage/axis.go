@@ -3,9 +3,9 @@ package sweeppage
 import (
 	"math"
 	"slices"
-	"strconv"
 
 	"consort/shared/returned"
+	"consort/shared/ticks"
 )
 
 // axis places the values of a column between 0 and 1.
@@ -87,57 +87,23 @@ func (a *axis) place(row int) (float64, bool) {
 	return a.at(x), ok && fits
 }
 
-// wantedTicks is about how many labels an axis has.
-const wantedTicks = 6
-
 func (a *axis) ticks() (all []tick) {
-	switch {
-	case !a.isNumber():
-		for i := 0; i < len(a.texts); i += (len(a.texts) + wantedTicks - 1) / wantedTicks {
+	if !a.isNumber() {
+		for i := 0; i < len(a.texts); i += (len(a.texts) + ticks.Wanted - 1) / ticks.Wanted {
 			all = append(all, tick{(float64(i) + 0.5) / float64(len(a.texts)), shorten(a.texts[i])})
 		}
 		return all
-	case !a.isLog:
-		return a.evenTicks(a.low, a.high)
-	case a.high-a.low < 1:
-		return a.evenTicks(math.Pow(10, a.low), math.Pow(10, a.high))
 	}
 
-	digits, step := []int{1}, int(math.Ceil((a.high-a.low)/wantedTicks))
-	if a.high-a.low < 2.5 {
-		digits = []int{1, 2, 5}
+	choose, minStep := ticks.Linear, 0.0
+	if a.isLog {
+		choose = ticks.Log
 	}
-	for power := int(math.Floor(a.low/float64(step))) * step; float64(power) <= a.high; power += step {
-		for _, digit := range digits {
-			x, _ := strconv.ParseFloat(strconv.Itoa(digit)+"e"+strconv.Itoa(power), 64)
-			if scaled := math.Log10(x); scaled >= a.low && scaled <= a.high {
-				all = append(all, tick{a.at(x), strconv.FormatFloat(x, 'g', -1, 64)})
-			}
-		}
-	}
-	return all
-}
-
-// evenTicks returns round numbers between two numbers.
-func (a *axis) evenTicks(low, high float64) (all []tick) {
-	rough := 0.75 * (high - low) / wantedTicks // the next round step is greater
-	steps := []float64{1, 2, 5, 10, 20}
-	unit := math.Pow10(magnitude(rough))
-	step := unit * steps[max(0, slices.IndexFunc(steps, func(s float64) bool { return s*unit >= rough }))]
 	if a.Type == returned.Whole {
-		step = max(step, 1)
+		minStep = 1
 	}
-	size, last := magnitude(max(math.Abs(low), math.Abs(high))), magnitude(step*1.01)
-	for i := range 2 * wantedTicks {
-		x := (math.Ceil(low/step)+float64(i))*step + 0 // not -0
-		if x > high {
-			break
-		}
-		label := strconv.FormatFloat(x, 'f', max(0, -last), 64)
-		if size < -3 || size > 7 {
-			label = strconv.FormatFloat(x, 'g', max(1, size-last+1), 64)
-		}
-		all = append(all, tick{a.at(x), label})
+	for _, t := range choose(a.low, a.high, minStep) {
+		all = append(all, tick{a.at(t.Value), t.Label})
 	}
 	return all
 }

@@ -148,8 +148,8 @@ func (v *sweepView) addRetry(p *changePage, typed *request.Form) error {
 		}
 	}
 	for _, kind := range definition.ResourceKinds {
-		if usual, least, most := kind.Limits(d.Limits); !kind.IsFixed(d.Limits) {
-			add(retryField{Name: kind.Field(), Title: kind.Title, About: least + " to " + most}, usual)
+		if usual, _, _ := kind.Limits(d.Limits); !kind.IsFixed(d.Limits) {
+			add(retryField{Name: kind.Field(), Title: kind.Title, About: kind.Allowed(d.Limits)}, usual)
 		}
 	}
 	add(retryField{Name: setting.RunLimitField, Title: "Run limit", About: "At most " + d.Duration.Max.Text()}, "")

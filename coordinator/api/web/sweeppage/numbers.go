@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"consort/coordinator/api/page"
+
+	"consort/shared/ticks"
 )
 
 // numberFormat is how a column shows its numbers: all with one power of ten and one number of decimals.
@@ -22,17 +24,10 @@ const (
 	smallestDigits = 3 // and of its smallest number and of the difference between its numbers
 )
 
-// magnitude returns the power of ten of the first digit of a number that is not 0.
-func magnitude(x float64) int {
-	_, exponent, _ := strings.Cut(strconv.FormatFloat(x, 'e', -1, 64), "e")
-	n, _ := strconv.Atoi(exponent)
-	return n
-}
-
 // lastDigit returns the power of ten of the last digit of a number that is not 0.
 func lastDigit(x float64) int {
 	digits, _, _ := strings.Cut(strconv.FormatFloat(math.Abs(x), 'e', -1, 64), "e")
-	return magnitude(x) - max(0, len(digits)-2)
+	return ticks.Magnitude(x) - max(0, len(digits)-2)
 }
 
 // sizes returns the absolute values of numbers without zeros, the smallest first.
@@ -55,7 +50,7 @@ func formatFor(numbers, errors []float64) (f numberFormat) {
 	if len(all) == 0 {
 		return f
 	}
-	low, high := magnitude(all[0]), magnitude(all[len(all)-1])
+	low, high := ticks.Magnitude(all[0]), ticks.Magnitude(all[len(all)-1])
 	if f.isScientific = high-low > 6 || max(high, -low) > 290; f.isScientific {
 		return f
 	}
@@ -65,12 +60,12 @@ func formatFor(numbers, errors []float64) (f numberFormat) {
 
 	last := min(high-largestDigits, low-smallestDigits) + 1
 	if spread := slices.Max(append(numbers, -math.MaxFloat64)) - slices.Min(append(numbers, math.MaxFloat64)); spread > 0 {
-		last = min(last, magnitude(spread)-smallestDigits+1)
+		last = min(last, ticks.Magnitude(spread)-smallestDigits+1)
 	} else {
 		last = math.MinInt // one value keeps its digits
 	}
 	if len(errs) > 0 {
-		last = magnitude(errs[0]) - errorDigits + 1
+		last = ticks.Magnitude(errs[0]) - errorDigits + 1
 	}
 	given := math.MaxInt // no zeros are added that no number has
 	for _, x := range slices.Concat(all, errs) {

@@ -320,7 +320,7 @@ func pictureOutput(d *definition.Definition) (name string) {
 func (v *sweepView) pictureURL(r *sweeps.Row, output string) string {
 	for _, o := range r.Results {
 		switch {
-		case o.Id != output || r.Expired || o.Size > maxPicture[o.ContentType]:
+		case o.Id != output || r.Expired || o.Stay.IsUnsent() || o.Size > maxPicture[o.ContentType]:
 		case o.ContentType == fitsImage:
 			return v.path("jobs", r.Job, "image") + "?" + url.Values{"result": {o.Id}, "size": {"small"}}.Encode()
 		default:

@@ -10,6 +10,7 @@ The manual is at /help/users/python on each server. Only the names of this modul
 
 from ._client import Client, connect
 from ._code import Code
+from ._credentials import Credentials
 from ._errors import ConsortError, ConsortWarning, Damaged, Failed, LoginError, Refused, Unreachable
 from ._job import Job
 from ._result import Result
@@ -20,6 +21,7 @@ __all__ = [
     "Code",
     "ConsortError",
     "ConsortWarning",
+    "Credentials",
     "Damaged",
     "Failed",
     "Job",

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import TypeVar
 
 from ._code import Code
+from ._credentials import Credentials
 from ._errors import Refused, suggestion, warn
 from ._http import Connection, Json, path
 from ._job import Job
@@ -43,6 +44,7 @@ class Client:
         self._connection, self._watcher = connection, Watcher(connection)
         self._definitions: dict[str, Json] = {}  # by name and version; a version never changes
         self.server = connection.server
+        self.credentials = Credentials(connection)
 
     def __getitem__(self, name: str) -> Code:
         try:

@@ -36,6 +36,8 @@ class LoginError(ConsortError):
 class Unreachable(ConsortError):
     """No node has answered, or all were busy. A change may have taken effect all the same."""
 
+    code = ""  # of the JSON API, if a node has answered
+
 
 class Damaged(ConsortError):
     """A download has another size or SHA-256 than the server has announced."""

@@ -29,13 +29,16 @@ class Content:
         return self.size
 
     def __iter__(self) -> Iterator[bytes]:
+        return self.part(0, self.size)
+
+    def part(self, start: int, end: int) -> Iterator[bytes]:
         try:
             with io.BytesIO(self.source) if isinstance(self.source, bytes) else self.source.open("rb") as file:
-                left = self.size
+                left = end - file.seek(start)
                 while left and (chunk := file.read(min(left, _CHUNK))):
                     left -= len(chunk)
                     yield chunk
-                if left or file.read(1):
+                if left or end == self.size and file.read(1):
                     raise ConsortError(f"{self.source!s} has changed while it was sent; submit again")
         except OSError as error:  # requests would report it as an error of the network
             raise ConsortError(f"cannot read {self.source!s}: {error.strerror}") from None
@@ -46,6 +49,12 @@ class Content:
             digest.update(chunk)
         return digest.hexdigest()
 
+    def fingerprint(self, name: str) -> str:
+        """Return a text that tells files apart without reading all of them."""
+        samples = [*self.part(0, min(_CHUNK, self.size)), *self.part(max(0, self.size - _CHUNK), self.size)]
+        changed = 0 if isinstance(self.source, bytes) else self.source.stat().st_mtime_ns
+        return hashlib.sha256(f"{name} {self.size} {changed}".encode() + b"".join(samples)).hexdigest()
+
 
 @dataclass
 class Upload:
@@ -54,6 +63,7 @@ class Upload:
     path: str  # as the user has named it; rows of sweeps are named after it
     content: Content | None = None  # None: it is a folder
     members: dict[str, Content] = field(default_factory=dict)  # by their paths; empty folders end with "/"
+    sent_as: str = ""  # the id of the resumable upload that has the content
 
     @property
     def name(self) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 import re
+import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -38,9 +39,13 @@ def new_key() -> dict[str, str]:
 class Temporary(Unreachable):
     """An error after which another try makes sense, not before so many seconds."""
 
-    def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True) -> None:
+    def __init__(self, message: str, seconds: float = 0, is_of_node: bool = True, code: str = "") -> None:
         super().__init__(message)
-        self.seconds, self.is_of_node = seconds, is_of_node
+        self.seconds, self.is_of_node, self.code = seconds, is_of_node, code
+
+
+class OnItsWay(Temporary):
+    """A result has stayed at its site, which is sending it."""
 
 
 class Connection:
@@ -95,18 +100,24 @@ class Connection:
     ) -> T:
         """Send a request with the options of requests, and return what `read` makes of the answer."""
         patience = self.retry_for if retry_for is None else retry_for
-        first_error = None
+        first_error, is_announced = None, False
         for tries in itertools.count(1):
             node = self._nodes.current
             try:
                 return self._send_once(method, node, target, read, options)
+            except OnItsWay as error:
+                if not is_announced:
+                    print(f"Waiting: {str(error).removesuffix('; try again later')}.", file=sys.stderr)
+                first_error, is_announced, pause = None, True, error.seconds
             except Temporary as error:
                 if error.is_of_node and self._nodes.leave(node) and tries < len(self._nodes):
                     continue
                 first_error = first_error or time.monotonic()
                 pause = max(error.seconds, min(3.0, 0.1 * 2.0 ** min(tries, 5)) * random.uniform(0.5, 1))
                 if time.monotonic() + pause > first_error + patience:
-                    raise Unreachable(str(error)) from None
+                    final = Unreachable(str(error))
+                    final.code = error.code
+                    raise final from None
             time.sleep(pause)
         raise AssertionError("the loop has no end")
 
@@ -163,7 +174,8 @@ def _problem(node: str, answer: requests.Response) -> ConsortError:
 
     if status in _TEMPORARY:
         seconds = re.fullmatch(r"[0-9]+", answer.headers.get("Retry-After", ""))
-        return Temporary(message, int(seconds[0]) if seconds else 0, is_of_node=status != 429)
+        kind = OnItsWay if problem.get("code") == "on-its-way" else Temporary
+        return kind(message, int(seconds[0]) if seconds else 0, status != 429, problem.get("code", ""))
     if status < 400:
         return ConsortError(
             f"{node} redirects to {answer.headers.get('Location')}; connect to the server's own address"

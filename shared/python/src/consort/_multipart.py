@@ -6,12 +6,13 @@ import json
 import mimetypes
 import tarfile
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from ._files import Content, Upload
 from ._http import Json
 
 _FOLDER_TYPE = "application/vnd.consort.folder+tar"
+_UPLOAD_TYPE = "application/vnd.consort.upload"
 
 
 class Multipart:
@@ -24,8 +25,8 @@ class Multipart:
         ]
         for name, upload in uploads:
             file_name = upload.name.replace("\\", "\\\\").replace('"', '\\"')
-            head = f'{start}"{name}"; filename="{file_name}"\r\nContent-Type: {_content_type(upload)}\r\n\r\n'
-            self._pieces += [head.encode(), *(_tar(upload) if upload.content is None else [upload.content]), b"\r\n"]
+            head = f'{start}"{name}"; filename="{file_name}"\r\nContent-Type: {content_type(upload)}\r\n\r\n'
+            self._pieces += [head.encode(), *_body(upload), b"\r\n"]
         self._pieces.append(f"--{boundary}--\r\n".encode())
 
     def __len__(self) -> int:
@@ -36,7 +37,15 @@ class Multipart:
             yield from [piece] if isinstance(piece, bytes) else piece
 
 
-def _content_type(upload: Upload) -> str:
+def _body(upload: Upload) -> Iterable[bytes | Content]:
+    if upload.sent_as:
+        return [upload.sent_as.encode()]
+    return _tar(upload) if upload.content is None else [upload.content]
+
+
+def content_type(upload: Upload) -> str:
+    if upload.sent_as:
+        return _UPLOAD_TYPE
     if upload.content is None:
         return _FOLDER_TYPE
     kind, compression = mimetypes.guess_type(upload.name)

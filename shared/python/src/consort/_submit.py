@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import PurePosixPath
 
+from . import _resume
 from ._errors import Refused, warn
 from ._files import Content, Upload
 from ._http import Connection, Json, new_key, path, read_body, read_json
-from ._multipart import Multipart
+from ._multipart import Multipart, content_type
 from ._progress import Meter
 from ._request import Item
 
@@ -24,9 +26,9 @@ def submit_job(connection: Connection, request: Json, values: dict[str, list[Ite
     texts = {name: [item for item in items if isinstance(item, str)] for name, items in values.items()}
     request = {**request, "values": {name: given for name, given in texts.items() if given}, "run": True}
     if uploads:
-        body = Multipart(request, uploads)
-        if len(body) >= _CHECKED_SIZE:
+        if len(Multipart(request, uploads)) >= _CHECKED_SIZE:
             _check_sizes(connection, request["definition"], uploads)
+        body = Multipart(request, [(name, _send_if_large(connection, upload)) for name, upload in uploads])
         headers = {**new_key(), "Content-Type": body.content_type}
         with Meter("upload", len(body)) as meter:
             job = connection.send("POST", path("jobs"), read_json, data=_Metered(body, meter), headers=headers)
@@ -34,6 +36,14 @@ def submit_job(connection: Connection, request: Json, values: dict[str, list[Ite
         job = connection.post(path("jobs"), request, headers=new_key())
     warn(job.get("warnings") or [])
     return job
+
+
+def _send_if_large(connection: Connection, upload: Upload) -> Upload:
+    if upload.content is None or upload.size < _resume.RESUMABLE_FROM:
+        return upload
+    with Meter(upload.name, upload.size) as meter:
+        sent_as = _resume.send(connection, upload.name, content_type(upload), upload.content, meter.add)
+    return dataclasses.replace(upload, sent_as=sent_as or "")
 
 
 class _Metered:
@@ -103,14 +113,22 @@ class SweepFiles:
             some = {"files": files[first : first + _FILES_AT_ONCE]}
             missing += connection.post(path("sweeps", sweep, "missing"), some)["files"] or []
 
+        kind = "application/octet-stream"
+        large = [file for file in missing if file["size"] >= _resume.RESUMABLE_FROM]
+
         def put(file: Json) -> int:
             content, target = self._contents[file["sha256"]], path("sweeps", sweep, "files", file["sha256"])
-            connection.send(
-                "PUT", target, read_body, data=content, headers={"Content-Type": "application/octet-stream"}
-            )
+            connection.send("PUT", target, read_body, data=content, headers={"Content-Type": kind})
             return content.size
 
         with Meter("upload", sum(file["size"] for file in missing)) as meter, contextlib.ExitStack() as stack:
+            for file in large:  # in this thread, so that Ctrl-C ends them
+                content = self._contents[file["sha256"]]
+                name = file["sha256"] if isinstance(content.source, bytes) else content.source.name
+                if sent_as := _resume.send(connection, name, kind, content, meter.add):
+                    target = path("sweeps", sweep, "files", file["sha256"])
+                    connection.send("PUT", target, read_body, params={"upload": sent_as})
+                    missing.remove(file)
             senders = ThreadPoolExecutor(_PARALLEL_UPLOADS)
             stack.callback(senders.shutdown, wait=False, cancel_futures=True)  # Ctrl-C must not wait for all files
             for size in senders.map(put, missing):

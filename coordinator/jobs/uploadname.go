@@ -1,12 +1,10 @@
-package request
+package jobs
 
 import (
 	"mime"
 	"path"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/gofiber/fiber/v2"
 )
 
 // CleanFileName returns the last part of a client's file name without control characters. It is only for display, never
@@ -29,10 +27,10 @@ func CleanFileName(name string) string {
 func MediaType(declared string) string {
 	kind, params, err := mime.ParseMediaType(declared)
 	if err != nil || !strings.Contains(kind, "/") || !utf8.ValidString(declared) {
-		return fiber.MIMEOctetStream
+		return "application/octet-stream"
 	}
 	if s := mime.FormatMediaType(kind, params); s != "" && len(s) < 255 {
 		return s
 	}
-	return fiber.MIMEOctetStream
+	return "application/octet-stream"
 }

@@ -1,0 +1,65 @@
+package attempt
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"consort/agent/stay"
+	"consort/shared/filelist"
+	"consort/shared/siteapi"
+)
+
+// keepAtSite keeps the outputs that are to stay at the site, and returns the lines of the manifest with these marked.
+// An output for which there is no room is sent like all others, with a note.
+func (a *Attempt) keepAtSite(ctx context.Context, lines []sentFile) ([]sentFile, error) {
+	bundle, err := a.loadDefinition(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range bundle.Definition.Outputs {
+		if !o.Stay {
+			continue
+		}
+		lines = slices.Clone(lines)
+		var files []stay.File
+		var fileLines []*sentFile
+		for i := range lines {
+			if f := &lines[i]; f.Output == o.Name && !filelist.IsFolder(f.Path) {
+				path := filepath.Join(a.dir.work(), f.localPath())
+				files, fileLines = append(files, stay.File{Folder: string(a.dir), Path: path, Size: f.Size}), append(fileLines, f)
+			}
+		}
+		if len(files) == 0 {
+			continue
+		}
+
+		ref := siteapi.StayRef{Job: a.lease.Job, Epoch: a.lease.Epoch, Output: o.Name}
+		hashes, err := a.rt.Stays.Keep(ctx, ref, files, a.stayRoom())
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		if err != nil {
+			a.notef("output %s was sent instead of staying at the site: %v", o.Name, err)
+		}
+		for i, sum := range hashes {
+			fileLines[i].SHA256, fileLines[i].Stays = sum, true
+		}
+	}
+	return lines, nil
+}
+
+func (a *Attempt) stayRoom() stay.Room {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.data.StayRoom
+}
+
+// useFile reads a file of a result that has stayed here, or else of the cache.
+func (a *Attempt) useFile(sum string, read func(*os.File) error) error {
+	if a.rt.Stays.Has(sum) {
+		return a.rt.Stays.Use(sum, read)
+	}
+	return a.rt.Cache.Use(sum, read)
+}

@@ -1,0 +1,67 @@
+//go:build linux
+
+package cli
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"consort/agent"
+	"consort/shared/definition"
+	"consort/shared/inputschema"
+)
+
+// ownFile returns a file of a definition as the file of an input.
+func ownFile(b *definition.Bundle, input, file string) agent.TryFile {
+	data := b.File(file).Data
+	content := io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
+	return agent.TryFile{Input: input, Name: path.Base(file), Content: content}
+}
+
+// addExamples gives each input that has no file its example.
+func addExamples(job *agent.TryJob) error {
+	d := job.Bundle.Definition
+	if !d.HasExample() {
+		return fmt.Errorf("no input of %s has an example in its %s", d.Name, definition.MainFile)
+	}
+	given := slices.Collect(maps.Keys(job.Values))
+	for _, f := range job.Files {
+		given = append(given, f.Input)
+	}
+	for _, in := range d.Inputs {
+		isInput := func(name string) bool { return strings.EqualFold(name, in.Name) }
+		if in.Example != "" && !slices.ContainsFunc(given, isInput) {
+			job.Files = append(job.Files, ownFile(job.Bundle, in.Name, in.Example))
+		}
+	}
+	return nil
+}
+
+// checkSchemas returns the mistakes for which a coordinator would refuse the files of a job.
+func checkSchemas(job *agent.TryJob) error {
+	var all []error
+	for _, f := range job.Files {
+		in := job.Bundle.Definition.Input(f.Input)
+		if in == nil || in.Schema == "" || f.Folder {
+			continue
+		}
+		schema, err := inputschema.Compile(in, job.Bundle.ByPath())
+		if err != nil {
+			return err
+		}
+		mistakes, err := schema.CheckFrom(io.NewSectionReader(f.Content, 0, f.Content.Size()))
+		if err != nil {
+			return fmt.Errorf("read %s: %w", f.Name, err)
+		}
+		for _, m := range mistakes {
+			all = append(all, fmt.Errorf("%s: %s, %w", in.Name, f.Name, m))
+		}
+	}
+	return errors.Join(all...)
+}

@@ -1,0 +1,2 @@
+name: blazar
+index: 2.6

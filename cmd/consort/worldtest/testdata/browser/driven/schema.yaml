@@ -1,0 +1,2 @@
+properties:
+  index: {type: number}

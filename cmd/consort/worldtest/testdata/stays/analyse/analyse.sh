@@ -1,0 +1,2 @@
+#!/bin/sh
+find data -type f -exec cat {} + | wc -l >count.txt

@@ -1,0 +1,35 @@
+package jobpage
+
+import (
+	"net/url"
+
+	"consort/coordinator/api/page"
+	"consort/coordinator/command"
+)
+
+// stayingView completes the view of a result that the coordinators do not have. It has no preview.
+func (v *jobView) stayingView(d *jobData, o *command.Output, r *resultView) *resultView {
+	r.Stay = "This result " + o.Stay.Text() + "."
+	if o.Collection {
+		r.URL = v.path("jobs", d.Id, "results.zip") + "?" + url.Values{"result": {o.Id}}.Encode()
+		r.FileName = filesText(o)
+	}
+	if o.Stay.IsGone() {
+		r.URL = ""
+	} else if !o.Stay.Wanted {
+		r.Stay += " Jobs can use it there. A download makes the site send it, which can take long."
+	}
+	return r
+}
+
+// filesText describes a collection.
+func filesText(o *command.Output) string {
+	text := page.Number(o.Files) + " files"
+	if o.Files == 1 {
+		text = "1 file"
+	}
+	if o.Folder {
+		text = "folder " + o.FileName + ", " + text
+	}
+	return text
+}

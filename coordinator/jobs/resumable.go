@@ -1,0 +1,68 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/resumable"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+)
+
+// uploadReference matches "upload:<id>", and the address of an upload, which is all that a tus client tells its user.
+var uploadReference = regexp.MustCompile(
+	`^(?:` + userapi.UploadScheme + `|https?://[^?#]+` + userapi.APIPrefix + `/uploads/)([0-9a-f]{32})$`)
+
+// Take returns the file of a finished resumable upload of the request's user. It counts for the user already.
+func (u *Uploads) Take(ctx context.Context, id string) (Upload, error) {
+	finished, err := u.service.cfg.Resumable.Finished(ctx, u.principal, id)
+	if err != nil {
+		return Upload{}, err
+	}
+	return Upload{
+		FileName:    CleanFileName(finished.Described.FileName),
+		ContentType: MediaType(finished.Described.ContentType),
+		Content:     content.File{SHA256: finished.Sha256, Size: finished.Size},
+	}, nil
+}
+
+// takeUploads returns a request in which the resumable uploads that inputs name have become its Uploads.
+func (s *Service) takeUploads(
+	ctx context.Context, p auth.Principal, d *definition.Definition, r Request,
+) (Request, error) {
+	given := r.Parameters
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if d.Input(name) == nil || !slices.ContainsFunc(given[name], isUploadReference) {
+			continue
+		}
+		for _, text := range given[name] {
+			m := uploadReference.FindStringSubmatch(strings.TrimSpace(text))
+			if m == nil {
+				continue
+			}
+			file, err := s.Uploads(p).Take(ctx, m[1])
+			if errors.Is(err, resumable.ErrNotFound) || errors.Is(err, command.ErrInvalid) {
+				return r, invalidInput(name, "%s", strings.TrimPrefix(err.Error(), command.ErrInvalid.Error()+": "))
+			} else if err != nil {
+				return r, err
+			}
+			file.Name, file.FileName = name, cmp.Or(file.FileName, name)
+			r.Uploads = append(slices.Clip(r.Uploads), file)
+		}
+		r.Parameters = maps.Clone(r.Parameters)
+		if r.Parameters[name] = slices.DeleteFunc(slices.Clone(given[name]), isUploadReference); len(r.Parameters[name]) == 0 {
+			delete(r.Parameters, name)
+		}
+	}
+	return r, nil
+}
+
+func isUploadReference(text string) bool { return uploadReference.MatchString(strings.TrimSpace(text)) }

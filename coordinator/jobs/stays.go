@@ -1,0 +1,188 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"consort/coordinator/attempts"
+	"consort/coordinator/command"
+	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/coordinator/watch"
+	"consort/shared/uws"
+)
+
+// Errors about a result that has stayed at its site. A StayError wraps one of them.
+var (
+	ErrAtSite   = errors.New("the result is at its site")
+	ErrOnItsWay = errors.New("the result is on its way")
+	ErrLost     = errors.New("the result is lost")
+)
+
+// fetchWait is how long a download waits for a result that its site sends.
+const fetchWait = 10 * time.Second
+
+// StayError means that the coordinators do not have a result. Its text is for users.
+type StayError struct{ state.Staying }
+
+func (e *StayError) Error() string {
+	text := fmt.Sprintf("result %s of job %s %s", e.Output, e.Job, e.Text())
+	if e.Wanted {
+		text += "; try again later"
+	}
+	return text
+}
+
+// Unwrap returns ErrAtSite, ErrOnItsWay or ErrLost.
+func (e *StayError) Unwrap() error {
+	switch {
+	case e.IsGone():
+		return ErrLost
+	case e.Wanted:
+		return ErrOnItsWay
+	}
+	return ErrAtSite
+}
+
+// Unsent returns those of some results of a job that have stayed at their site, and that the coordinators do not have.
+func Unsent(job string, outputs ...*command.Output) (unsent []state.Staying) {
+	for _, o := range outputs {
+		if o.GetStay().IsUnsent() {
+			unsent = append(unsent, state.Staying{Job: job, Output: o.Id, Stay: o.Stay})
+		}
+	}
+	return unsent
+}
+
+// FetchResults is Fetch for results of one job. It must precede their download.
+func (s *Service) FetchResults(ctx context.Context, j *Job, outputs ...*command.Output) error {
+	if uws.Phase(j.Phase) == uws.Archived {
+		return nil
+	}
+	return s.Fetch(ctx, Unsent(j.Id, outputs...))
+}
+
+// FetchInput is Fetch for an input of a job, which may be nil. It must precede its download.
+func (s *Service) FetchInput(ctx context.Context, j *Job, in *command.Input) error {
+	if !in.GetStayed() || isHidden(in) || uws.Phase(j.Phase) == uws.Archived {
+		return nil
+	}
+	unsent, err := s.UnsentIn(j, in)
+	if err != nil {
+		return err
+	}
+	return s.Fetch(ctx, unsent)
+}
+
+// Fetch has results sent by their sites, and waits a short time for them. It fails with a StayError if one has not
+// arrived by then. The caller has checked that its user may read them.
+func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
+	if len(results) == 0 {
+		return nil
+	}
+	var topics []watch.Topic
+	for _, r := range results {
+		if topic := watch.Site(state.StayTopic(r.Site)); !slices.Contains(topics, topic) {
+			topics = append(topics, topic)
+		}
+	}
+	sub := s.cfg.Hub.Subscribe(topics...)
+	defer sub.Close()
+	timer := time.NewTimer(fetchWait)
+	defer timer.Stop()
+
+	for {
+		if err := s.cfg.Log.WaitRead(ctx); err != nil {
+			return err
+		}
+		var err error
+		if results, err = s.stillUnsent(results); err != nil || len(results) == 0 {
+			return err
+		}
+		if gone := (state.Whereabouts{Unsent: results}).Gone(); gone != nil {
+			return &StayError{*gone}
+		}
+		if wishes := attempts.Wishes(results); len(wishes) > 0 {
+			if err := attempts.ChangeStays(ctx, s.cfg.Log, wishes); err != nil {
+				return err
+			}
+			continue
+		}
+		if s.cfg.Hub.Closed() {
+			return &StayError{results[0]}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timer.C:
+			return &StayError{results[0]}
+		case <-sub.C():
+		}
+	}
+}
+
+// stillUnsent returns the present state of the results that have not arrived.
+func (s *Service) stillUnsent(results []state.Staying) (unsent []state.Staying, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		for _, r := range results {
+			if r, err = v.Staying(r.Job, r.Output); err != nil {
+				return err
+			} else if r.IsUnsent() {
+				unsent = append(unsent, r)
+			}
+		}
+		return nil
+	})
+	return unsent, err
+}
+
+// UnsentIn returns the results in an input of a job that the coordinators do not have.
+func (s *Service) UnsentIn(j *Job, in *command.Input) (unsent []state.Staying, err error) {
+	if !in.Stayed {
+		return nil, nil
+	}
+	err = s.cfg.State.View(func(v *state.View) error {
+		w, err := v.Whereabouts(j.Id, in)
+		unsent = w.Unsent
+		return err
+	})
+	return unsent, err
+}
+
+// checkSent fails with a StayError if the coordinators do not have a result. The job may be older than its arrival.
+func (s *Service) checkSent(j *Job, o *command.Output) error {
+	if !o.GetStay().IsUnsent() || uws.Phase(j.Phase) == uws.Archived {
+		return nil
+	}
+	return firstUnsent(s.stillUnsent(Unsent(j.Id, o)))
+}
+
+func firstUnsent(unsent []state.Staying, err error) error {
+	if err == nil && len(unsent) > 0 {
+		return &StayError{unsent[0]}
+	}
+	return err
+}
+
+// markStayed marks the files of a folder that only a site has.
+func (s *Service) markStayed(files []*command.File) error {
+	err := s.cfg.State.View(func(v *state.View) error {
+		for _, f := range files {
+			record, err := v.Content(f.Sha256)
+			if f.Stayed = record.GetAtSite(); ignoreNotFound(err) != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for _, f := range files {
+		if f.Stayed { // a user may have uploaded the same content
+			_, err := s.cfg.Files.Stat(f.Sha256)
+			f.Stayed = content.IsUnreadable(err) || errors.Is(err, content.ErrAway)
+		}
+	}
+	return err
+}

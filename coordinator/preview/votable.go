@@ -1,0 +1,144 @@
+package preview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"consort/shared/returned"
+	"consort/shared/table"
+	"consort/shared/votable"
+	"consort/shared/xmltext"
+)
+
+// MaxConverted is the size in bytes of the largest table of text that becomes a VOTable.
+const MaxConverted = 256 << 20
+
+// Conversion turns a table of text into a VOTable, which all programs of the virtual observatory read.
+type Conversion struct {
+	file   File
+	fields []votable.Field
+}
+
+// ErrNoTable is returned for a file that cannot be converted.
+var ErrNoTable = errors.New("the file cannot be read as a table")
+
+func readTable(f File) (*table.Reader, error) {
+	return table.NewReader(io.NewSectionReader(f, 0, f.Size), table.Options{})
+}
+
+// NewConversion reads the whole table, because each cell can change the type of its column.
+func NewConversion(ctx context.Context, f File) (*Conversion, error) {
+	r, err := readTable(f)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
+	}
+	types := make([]returned.Type, len(r.Columns))
+	for ctx.Err() == nil {
+		row, err := r.Next()
+		if err == io.EOF {
+			return &Conversion{f, fieldsOf(r.Columns, types)}, nil
+		}
+		if err != nil && (!errors.Is(err, table.ErrCells) || len(row.Cells) > len(types)) { // missing cells are empty
+			return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
+		}
+		for i, cell := range row.Cells {
+			if text, t := parseCell(r.Columns[i], cell); text != "" {
+				types[i] = types[i].With(t)
+			}
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// parseCell also reads a decimal comma in a column of numbers, unless the comma could separate thousands.
+func parseCell(c table.Column, cell string) (string, returned.Type) {
+	if whole, decimals, found := strings.Cut(cell, ","); found && c.Numeric && (len(decimals) != 3 || whole == "0") {
+		if text, t := returned.ParseNumber(whole + "." + decimals); t == returned.Number {
+			return text, t
+		}
+	}
+	return returned.ParseCell(c, cell)
+}
+
+var datatypes = map[returned.Type]votable.Datatype{
+	returned.Whole: votable.Long, returned.Number: votable.Double, returned.Boolean: votable.Boolean,
+}
+
+func fieldsOf(columns []table.Column, types []returned.Type) (fields []votable.Field) {
+	for i, c := range columns {
+		f := votable.Field{
+			Name: cmp.Or(cleanLine(c.Name), "col"+strconv.Itoa(i+1)), Datatype: datatypes[types[i]], Unit: c.Unit,
+			Description: c.Description, UCD: strings.ReplaceAll(c.UCD, " ", ""),
+		}
+		if f.Datatype == "" {
+			f.Datatype, f.Arraysize = votable.UnicodeChar, "*"
+		}
+		fields = append(fields, f)
+	}
+	return fields
+}
+
+// Write writes the VOTable, row by row.
+func (c *Conversion) Write(out io.Writer) error {
+	r, err := readTable(c.file)
+	if err != nil {
+		return err
+	}
+
+	w, err := votable.NewWriter(out, votable.Meta{Name: c.file.Name, Fields: c.fields})
+	if err != nil {
+		return err
+	}
+	for cells := make([]any, len(c.fields)); ; clear(cells) {
+		row, err := r.Next()
+		if err == io.EOF {
+			return w.Close()
+		} else if err != nil && !errors.Is(err, table.ErrCells) {
+			return err
+		}
+		for i, cell := range row.Cells {
+			cells[i] = c.cell(i, r.Columns[i], cell)
+		}
+		if err := w.Row(cells...); err != nil {
+			return err
+		}
+	}
+}
+
+func (c *Conversion) cell(i int, column table.Column, cell string) any {
+	text, _ := parseCell(column, cell)
+	switch datatype := c.fields[i].Datatype; {
+	case datatype == votable.UnicodeChar && !xmltext.Legal(cell):
+		return strings.ToValidUTF8(strings.Map(visible, cell), "")
+	case datatype == votable.UnicodeChar:
+		return cell
+	case text == "":
+		return nil
+	case datatype == votable.Boolean:
+		return text == "true"
+	}
+	return votable.Digits(text)
+}
+
+// isTextTable reports whether a text begins as a table with numbers, as catalogues and spectra in .dat and .txt do.
+func isTextTable(in *input) (isTable, isSpectrum bool) {
+	r, err := table.NewReader(in.beginning(maxText), table.Options{})
+	if err != nil || len(r.Columns) < 2 {
+		return false, false
+	}
+	t, free := newTable(r), room(maxTables)
+	ragged, err := t.fill(r, &free, 100, false)
+	numeric := 0
+	for _, c := range r.Columns {
+		if c.Numeric {
+			numeric++
+		}
+	}
+	isTable = ragged == nil && (err == nil || errors.Is(err, errLimit)) && len(t.Rows) > 1 && 2*numeric >= len(r.Columns)
+	return isTable, isTable && t.isSpectrum(r.Columns)
+}

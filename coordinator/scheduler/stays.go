@@ -1,0 +1,132 @@
+package scheduler
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"consort/coordinator/shape"
+	"consort/coordinator/state"
+)
+
+// A job whose inputs have stayed at a site is queued for that site alone. The site sends them if it cannot run the job
+// while another one can, and if the job has such inputs at several sites.
+
+// homeWait is how long a job waits for the site with its inputs, if that takes no jobs at the moment.
+const homeWait = 10 * time.Minute
+
+// stayingJobs are the queued jobs with inputs that the coordinators do not have.
+type stayingJobs struct {
+	all       map[string]struct{}
+	undecided map[string]stayingJob // those that have changed since the last round
+	changed   bool                  // a result has changed since the last review
+	reviewed  time.Time
+}
+
+type stayingJob struct {
+	needs *shape.Needs // without Home
+	where state.Whereabouts
+	since time.Time
+}
+
+// setHome binds a job to the site that has its inputs. It reports false if no site can get the job yet. A job with a
+// lost input is not bound: its lease puts it on hold. The caller holds mu.
+func (s *Scheduler) setHome(j *state.ActiveJob, needs *shape.Needs, where state.Whereabouts) (mayRun bool) {
+	if len(where.Unsent) == 0 || where.Gone() != nil {
+		return true
+	}
+	s.staying.all[j.ID] = struct{}{}
+	s.staying.undecided[j.ID] = stayingJob{new(*needs), where, time.UnixMicro(j.QueuedUs)}
+	needs.Home = where.Home
+	return where.Home != ""
+}
+
+// reviewStays looks at these jobs again after a result has changed, and once a minute. It returns those that wait for a
+// site, and when it is due again if it could not look at a change yet. The caller holds mu.
+func (s *Scheduler) reviewStays(changed bool) (waiting []string, wait time.Duration) {
+	st := &s.staying
+	st.changed = len(st.all) > 0 && (st.changed || changed)
+	switch since := time.Since(st.reviewed); {
+	case st.changed && since < reviewPause:
+		return nil, reviewPause - since
+	case len(st.all) == 0 || !st.changed && since < reviewTime:
+		return nil, 0
+	}
+	jobs := st.all
+	st.all, st.changed, st.reviewed = map[string]struct{}{}, false, time.Now()
+	return s.update(jobs), 0
+}
+
+// wantStays has the inputs sent of the jobs that cannot run where these are. The caller holds mu.
+func (s *Scheduler) wantStays(ctx context.Context, work *sync.WaitGroup) {
+	if len(s.staying.undecided) == 0 {
+		return
+	}
+	var wanted []state.Staying
+	sites := s.OnlineSites()
+	for _, j := range s.staying.undecided {
+		if s.mustTravel(j, sites) {
+			wanted = append(wanted, j.where.Unsent...)
+		}
+	}
+	clear(s.staying.undecided)
+	work.Go(func() {
+		if err := s.cfg.Leases.WantStays(ctx, wanted); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("ask sites for results that have stayed there; will try again", "error", err)
+		}
+	})
+}
+
+// mustTravel reports whether the inputs of a job have to leave their site. A site that is offline could not send them.
+func (s *Scheduler) mustTravel(j stayingJob, online []shape.Site) bool {
+	home := slices.IndexFunc(online, func(site shape.Site) bool { return site.Name == j.where.Home })
+	if j.where.Home == "" || s.isRevoked(j.where.Home) { // then the wish marks them as lost
+		return true
+	}
+	if home < 0 {
+		return false
+	}
+	refusals := j.needs.Refusals(online)
+	refusal := refusals[home]
+	if refusal == nil || refusal.IsPassing() && s.cfg.Now().Sub(j.since) < homeWait {
+		return false
+	}
+	return slices.Contains(refusals, nil)
+}
+
+func (s *Scheduler) isRevoked(name string) (revoked bool) {
+	err := s.cfg.State.View(func(v *state.View) error {
+		site, err := v.Site(name)
+		revoked = site.GetRevokedUs() > 0
+		return err
+	})
+	return err == nil && revoked
+}
+
+// explainStays returns what a job waits for whose inputs have stayed at a site. It is empty for other jobs.
+func (s *Scheduler) explainStays(id string, needs *shape.Needs) string {
+	var where state.Whereabouts
+	err := s.cfg.State.View(func(v *state.View) error {
+		spec, err := v.Spec(id)
+		if err == nil {
+			where, err = v.Whereabouts(id, spec.Inputs...)
+		}
+		return err
+	})
+	if err != nil || len(where.Unsent) == 0 || where.Gone() != nil {
+		return ""
+	}
+
+	sites := s.OnlineSites()
+	home := slices.IndexFunc(sites, func(site shape.Site) bool { return site.Name == where.Home })
+	switch first := where.Unsent[0]; {
+	case home >= 0 && needs.Refusal(&sites[home]) == nil:
+		return "waiting for a free slot at the site " + where.Home + ", which has its input"
+	case where.Home == "" || first.Wanted:
+		return "waiting for its input, which is on its way from the site " + first.Site
+	case home < 0:
+		return "waiting for the site " + where.Home + ", which has its input and is offline"
+	}
+	return "its input is at the site " + where.Home + ", which cannot run it: " + needs.Refusal(&sites[home]).Text()
+}

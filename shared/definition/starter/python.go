@@ -1,0 +1,153 @@
+package starter
+
+import (
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"consort/shared/definition"
+)
+
+// assignment is a statement of a cell of parameters.
+type assignment struct {
+	line              int
+	name              string // "" for any other statement
+	annotation, value string
+	comment           string // after the statement, or else on the lines above it
+}
+
+var (
+	pythonToken = regexp.MustCompile(`#.*|"""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|\\\n|(?s:.)`)
+	assignsName = regexp.MustCompile(`(?s)^([\pL_][\pL\pN_]*)\s*(?::([^=]+))?=([^=].*)$`)
+	cellTitle   = regexp.MustCompile(`(?i)^\s*#\s*parameters\b`)
+)
+
+// readAssignments splits Python into its statements.
+func readAssignments(source string) (all []assignment) {
+	var code, after, above string
+	depth, line, start := 0, 1, 1
+	for _, token := range pythonToken.FindAllString(strings.ReplaceAll(source, "\r\n", "\n")+"\n", -1) {
+		line += strings.Count(token, "\n")
+		switch {
+		case token[0] == '#':
+			after += " " + strings.TrimLeft(token, "# ")
+		case token == "\\\n":
+		case depth > 0 || token != "\n" && token != ";":
+			code += token
+			if len(token) == 1 {
+				depth += strings.Count("([{", token) - strings.Count(")]}", token)
+			}
+		case strings.TrimSpace(code) == "":
+			if above += after; after == "" || start == 1 && cellTitle.MatchString(source) {
+				above = ""
+			}
+			code, after, start = "", "", line
+		default:
+			a := assignment{line: start, value: strings.TrimSpace(code), comment: strings.TrimSpace(after)}
+			if a.comment == "" {
+				a.comment = strings.TrimSpace(above)
+			}
+			if len(all) > 0 && all[len(all)-1].line == start { // after a semicolon, blanks do not indent
+				code = strings.TrimSpace(code)
+			}
+			if m := assignsName.FindStringSubmatch(code); m != nil {
+				a.name, a.annotation, a.value = m[1], strings.TrimSpace(m[2]), strings.TrimSpace(m[3])
+			}
+			all = append(all, a)
+			code, after, above, start = "", "", "", line
+		}
+	}
+	return all
+}
+
+// literal is a value of Python.
+type literal struct {
+	kind   definition.Type // "" for None
+	values []string        // texts without their quotes, numbers and booleans as TOML has them
+	isList bool
+}
+
+var (
+	quotedText = regexp.MustCompile(`^([rRuU]?)(?:"""((?s:[^"]*))"""|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)')$`)
+	realNumber = regexp.MustCompile(`^[-+]?(\d[\d_]*\.?[\d_]*|\.\d[\d_]*)([eE][-+]?\d+)?$`)
+	unescape   = strings.NewReplacer(`\\`, `\`, `\'`, `'`, `\"`, `"`, `\n`, "\n", `\t`, "\t")
+	rareEscape = regexp.MustCompile(`\\[abfrvxuUN0-7]`)
+)
+
+// parseLiteral reads None, a boolean, a number, a text, or a list or tuple of values of one kind.
+func parseLiteral(text string) (l literal, ok bool) {
+	if n := len(text); n < 2 || text[:1]+text[n-1:] != "[]" && (text[:1]+text[n-1:] != "()" || !strings.Contains(text, ",")) {
+		return parseScalar(text)
+	}
+
+	l.isList = true
+	elements := []string{""}
+	for _, token := range pythonToken.FindAllString(text[1:len(text)-1], -1) {
+		if token == "," {
+			elements = append(elements, "")
+		} else {
+			elements[len(elements)-1] += token
+		}
+	}
+	for _, element := range elements {
+		if element = strings.TrimSpace(element); element == "" {
+			continue
+		}
+		one, ok := parseScalar(element)
+		switch {
+		case ok && one.kind.Numeric() && l.kind.Numeric() && one.kind != l.kind:
+			l.kind = definition.Double
+		case !ok || one.kind == "" || l.kind != "" && one.kind != l.kind:
+			return l, false
+		default:
+			l.kind = one.kind
+		}
+		l.values = append(l.values, one.values...)
+	}
+	return l, l.kind != ""
+}
+
+func parseScalar(text string) (literal, bool) {
+	one := func(kind definition.Type, value string) (literal, bool) {
+		return literal{kind: kind, values: []string{value}}, true
+	}
+	if m := quotedText.FindStringSubmatch(text); m != nil {
+		content := m[2] + m[3] + m[4]
+		if strings.EqualFold(m[1], "r") {
+			return one(definition.String, content)
+		}
+		if !rareEscape.MatchString(strings.ReplaceAll(content, `\\`, "")) {
+			return one(definition.String, unescape.Replace(content))
+		}
+	}
+	if text == "True" || text == "False" {
+		return one(definition.Boolean, strings.ToLower(text))
+	}
+	if n, err := strconv.ParseInt(text, 0, 64); err == nil {
+		return one(definition.Long, strconv.FormatInt(n, 10))
+	}
+	x, err := strconv.ParseFloat(strings.ReplaceAll(text, "_", ""), 64)
+	if err != nil || !realNumber.MatchString(text) || !strings.ContainsAny(text, ".eE") {
+		return literal{}, text == "None"
+	}
+	if x == math.Trunc(x) && math.Abs(x) < 1e6 {
+		return one(definition.Double, strconv.FormatFloat(x, 'f', 1, 64))
+	}
+	return one(definition.Double, strconv.FormatFloat(x, 'g', -1, 64))
+}
+
+var annotatedType = regexp.MustCompile(`\b(bool|int|float|str)\b`)
+
+var pythonTypes = map[string]definition.Type{
+	"bool": definition.Boolean, "int": definition.Long, "float": definition.Double, "str": definition.String,
+}
+
+// typeOf returns the type of a parameter. The annotation decides for None, and makes a whole number a real one.
+func (a assignment) typeOf(l literal) definition.Type {
+	declared := pythonTypes[annotatedType.FindString(a.annotation)]
+	if l.kind == "" || l.kind == definition.Long && declared == definition.Double {
+		return declared
+	}
+	return l.kind
+}

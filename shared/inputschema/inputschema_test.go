@@ -1,0 +1,167 @@
+package inputschema
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"consort/shared/definition"
+)
+
+const modelSchema = `{
+  "$schema": "http://json-schema.org/draft-07/schema#",
+  "type": "object", "required": ["components"], "additionalProperties": false,
+  "properties": {
+    "components": {"type": "array", "items": {"$ref": "parts/component.yaml"}},
+    "verbose": {"type": "boolean"}, "mode": {"enum": ["on", "off"]}, "date": {"type": "string"}, "common": {},
+    "seed": {"anyOf": [{"type": "integer"}, {"type": "null"}]}
+  }
+}`
+
+const componentSchema = `required: [name]
+properties:
+  name: {type: string}
+  index: {type: number, maximum: 5}
+  amplitude: {type: number, exclusiveMinimum: 1.0e-15}
+  spatial:
+    oneOf: [{type: "null"}, {type: object, properties: {radius: {type: number}}}]
+`
+
+func mustCompile(t testing.TB, file, schema string) *Schema {
+	t.Helper()
+	s, err := Compile(&definition.Input{File: file, Schema: "a schema.json"}, definition.NewFiles(map[string][]byte{
+		"a schema.json": []byte(schema), "parts/component.yaml": []byte(componentSchema),
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func checked(s *Schema, text string) string {
+	var lines []string
+	for _, m := range s.Check([]byte(text)) {
+		lines = append(lines, m.Error())
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestYAML(t *testing.T) {
+	s := mustCompile(t, "model.yaml", modelSchema)
+	const start = "# a model\ncomponents:\n- name: a\n"
+	for text, want := range map[string]string{
+		start: "",
+		start + "  amplitude: 1e-12\n  index: 0x2\n":               "",
+		start + "verbose: yes\ndate: 2026-01-02\n":                 "",
+		start + "mode: on\n":                                       "",
+		"common: &c {name: a}\ncomponents:\n- <<: *c\n":            "",
+		"\ufeffcomponents:\r\n- name: é\r\n  index: 2\r\n":         "",
+		"{\n\t\"components\": [{\"name\": \"\\ud83d\\ude00\"}]\n}": "",
+
+		start + "  index: 2,6\n":                        "line 4: components[0].index: must be of type number, not string",
+		start + "  index: .inf\n":                       "line 4: components[0].index: must be at most 5, not 1.7976931348623157e+308",
+		start + "  amplitude: 0\n":                      "line 4: components[0].amplitude: must be above 1e-15, not 0",
+		start + "- index: 1\nverbos: true\n":            "line 4: components[1]: lacks the key name\nline 5: verbos: unknown key",
+		start + "  spatial:\n    radius: big\n":         "line 5: components[0].spatial.radius: must be of type number, not string",
+		start + "seed: x\n":                             "line 4: seed: must be of type integer, not string; or must be of type null, not string",
+		"common: &c {name: 1}\ncomponents:\n- <<: *c\n": "line 1: components[0].name: must be of type string, not number",
+		"components:\r- name: 1\r":                      "line 2: components[0].name: must be of type string, not number",
+
+		"":                                   "line 1: must be of type object, not null",
+		start + "  name: b\n":                "line 4: name: this key is in line 3 already",
+		start + "  index: 1\n index: 2\n":    "line 5: not valid YAML: did not find expected key",
+		start + "seed: [1,\n  2\n":           "line 5: not valid YAML: did not find expected ',' or ']'",
+		start + "seed: *nothing\nmode: on\n": "line 4: not valid YAML: unknown anchor 'nothing' referenced",
+		start + "---\na: 1\n":                "line 4: not valid YAML: a second document begins here; the file must have one",
+		"seed:\n\ta: 1\n": "line 2: not valid YAML: found character that cannot start any token; " +
+			"indent with spaces, not with tabs",
+		"a: &a [*a]":                   "line 1: the file has more than 200000 values, or more than 100 levels",
+		strings.Repeat(" ", MaxSize+1): "is larger than 1 MiB, the most that a schema can check",
+	} {
+		if got := checked(s, text); got != want {
+			t.Errorf("%.100q:\ngot  %s\nwant %s", text, got, want)
+		}
+	}
+}
+
+func TestJSON(t *testing.T) {
+	s := mustCompile(t, "model.json", modelSchema)
+	for text, want := range map[string]string{
+		`{"components": [], "seed": 1e3}`:                             "",
+		"{\"components\": [\n {\"name\": \"a\"},\n {\"name\":\n 3}]}": "line 3: components[1].name: must be of type string, not number",
+		"{\n\"components\": [],\n}\n":                                 "line 3: not valid JSON: invalid character '}' looking for beginning of object key string",
+		"components: []\n":                                            "line 1: not valid JSON: invalid character 'c' looking for beginning of value",
+		`{"components": [], "verbose": "yes"}`:                        "line 1: verbose: must be of type boolean, not string",
+	} {
+		if got := checked(s, text); got != want {
+			t.Errorf("%q:\ngot  %s\nwant %s", text, got, want)
+		}
+	}
+	many := s.Check([]byte(`{"components": [` + strings.Repeat("1e999999999,\n{},\n", 50) + `{}]}`))
+	if got, want := many[len(many)-1].Error(), "line 22: 41 more mistakes begin here"; len(many) != 11 || got != want {
+		t.Errorf("got %d mistakes that end with %q, want 11 and %q", len(many), got, want)
+	}
+}
+
+// TestEndlessCheck has a schema whose work doubles with each level of the file.
+func TestEndlessCheck(t *testing.T) {
+	s := mustCompile(t, "a", `{"allOf": [{"items": {"$ref": "#"}}, {"items": {"$ref": "#"}}]}`)
+	if got := checked(s, strings.Repeat("[", 60)+strings.Repeat("]", 60)); got != errSteps.Error() {
+		t.Errorf("got %q, want %q", got, errSteps)
+	}
+	if got := checked(s, "[[]]"); got != "" {
+		t.Errorf("the next file: got %q, want no mistake", got)
+	}
+}
+
+func TestCheckBundle(t *testing.T) {
+	for schema, want := range map[string]string{
+		`{"type": "object"}`:                        "<nil>",
+		`{"properties": {"b": {"type": "string"}}}`: "example.yaml:2: b: must be of type string, not number",
+		"{\n\"type\" 1}":                            "schema.json:2: not valid JSON",
+		`{"type": "nothing"}`:                       "schema.json: is not a valid JSON Schema",
+		`{"$ref": "https://schemas.example/a"}`:     `it is not one of the files that "files" lists`,
+		`{"$ref": "../other.json"}`:                 `it is not one of the files that "files" lists`,
+	} {
+		b, err := definition.FromFiles(map[string][]byte{
+			definition.MainFile: []byte(`format = 2
+name = "a"
+version = "1"
+title = "A"
+files = ["schema.json", "example.yaml"]
+input = [{ name = "config", example = "example.yaml", schema = "schema.json" }]
+output = [{ name = "out", main = true, file = "out" }]
+run.command = ["true"]`),
+			"schema.json": []byte(schema), "example.yaml": []byte("a: 1\nb: 2\n"),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(CheckBundle(b)); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", schema, got, want)
+		}
+	}
+}
+
+func FuzzCheck(f *testing.F) {
+	f.Add("components:\n- &a {name: a, index: 2}\n- <<: [*a]\nverbose: off\n")
+	f.Add(`{"components": [{"name": "a", "amplitude": 1e-9}], "seed": null}`)
+	s := mustCompile(f, "model.yaml", modelSchema)
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, m := range s.Check([]byte(text)) {
+			if m.Why == "" || m.Line < 0 || m.Line > len(text)+2 {
+				t.Errorf("a mistake without a reason, or outside of the file: %+v", m)
+			}
+		}
+	})
+}
+
+func TestAliasesOfLongTextsAreLimited(t *testing.T) {
+	long := strings.Repeat("a", 100_000)
+	for _, value := range []string{long, "{? " + long + " : 1}"} {
+		_, mistake := read([]byte("s: &s "+value+"\nl: ["+strings.Repeat("*s,", 100)+"]"), false, false)
+		if mistake == nil || !strings.Contains(mistake.Why, "8 MiB of text") {
+			t.Errorf("%.10s: got %v, want the limit of text", value, mistake)
+		}
+	}
+}

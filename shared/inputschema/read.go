@@ -1,0 +1,243 @@
+package inputschema
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"regexp"
+	"sort"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"consort/shared/config"
+	"consort/shared/usertext"
+)
+
+// document is a file in the types of package encoding/json.
+type document struct {
+	value          any
+	place          *place
+	hasOldBooleans bool
+}
+
+// place is where a value is. The place of a member of an object is the line of its key.
+type place struct {
+	line     int
+	isList   bool
+	children map[string]*place // by key or index
+}
+
+// read reads JSON or YAML. With oldBooleans, words such as yes and off are booleans.
+func read(data []byte, isJSON, oldBooleans bool) (*document, *Mistake) {
+	if len(data) > MaxSize {
+		return nil, &Mistake{Why: "is larger than " + config.Size(MaxSize).String() + ", the most that a schema can check"}
+	}
+	text := []byte(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(usertext.Decode(data)))
+	parse := parseYAML
+	if isJSON || json.Valid(text) { // the library for YAML refuses some JSON
+		parse = parseJSON
+	}
+	root, mistake := parse(text)
+	if mistake != nil {
+		return nil, mistake
+	}
+
+	c := converter{oldBooleans: oldBooleans}
+	d := &document{place: &place{line: max(1, root.Line)}}
+	d.value = c.convert(root, d.place, 0)
+	d.hasOldBooleans = c.hasOldBooleans
+	return d, c.mistake
+}
+
+// decodeYAML returns the only document of a text.
+func decodeYAML(text []byte) (*yaml.Node, error) {
+	root := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
+	for decoder, n := yaml.NewDecoder(bytes.NewReader(text)), 0; ; n++ {
+		var next yaml.Node
+		switch err := decoder.Decode(&next); {
+		case err == io.EOF:
+			return root, nil
+		case err != nil:
+			return nil, err
+		case n == 0:
+			root = next.Content[0]
+		default:
+			return nil, errors.New("a second document begins here; the file must have one")
+		}
+	}
+}
+
+var yamlPlace = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+// parseYAML finds the line of an error itself, because the library names the start of the enclosing block, or no line.
+// It is the first line up to which the text has the same error.
+func parseYAML(text []byte) (*yaml.Node, *Mistake) {
+	root, err := decodeYAML(text)
+	if err == nil {
+		return root, nil
+	}
+	var ends []int
+	for i, c := range text {
+		if c == '\n' {
+			ends = append(ends, i+1)
+		}
+	}
+	line := 1 + sort.Search(len(ends), func(i int) bool {
+		_, other := decodeYAML(text[:ends[i]])
+		return other != nil && other.Error() == err.Error()
+	})
+
+	why := "not valid YAML: " + clip(yamlPlace.ReplaceAllString(err.Error(), ""), 200)
+	if lines := bytes.Split(text, []byte("\n")); bytes.HasPrefix(bytes.TrimLeft(lines[line-1], " "), []byte("\t")) {
+		why += "; indent with spaces, not with tabs"
+	}
+	return nil, &Mistake{Line: line, Why: why}
+}
+
+// parseJSON returns JSON as the nodes of YAML, which have lines.
+func parseJSON(text []byte) (*yaml.Node, *Mistake) {
+	if wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		before := bytes.TrimRight(text[:wrong.Offset], "\n")
+		return nil, &Mistake{Line: 1 + bytes.Count(before, []byte("\n")), Why: "not valid JSON: " + wrong.Error()}
+	}
+
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	open := []*yaml.Node{{}}
+	for line, offset := 1, int64(0); ; offset = decoder.InputOffset() {
+		token, err := decoder.Token()
+		if err != nil { // the end, because the text is valid
+			return open[0].Content[0], nil
+		}
+		line += bytes.Count(text[offset:decoder.InputOffset()], []byte("\n"))
+		if token == json.Delim('}') || token == json.Delim(']') {
+			open = open[:len(open)-1]
+			continue
+		}
+
+		n, parent := nodeOf(token), open[len(open)-1]
+		n.Line, parent.Content = line, append(parent.Content, n)
+		if n.Kind != yaml.ScalarNode {
+			open = append(open, n)
+		}
+	}
+}
+
+func nodeOf(token json.Token) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null", Value: fmt.Sprint(token)}
+	switch token := token.(type) {
+	case json.Delim:
+		n.Kind, n.Tag = map[json.Delim]yaml.Kind{'{': yaml.MappingNode, '[': yaml.SequenceNode}[token], ""
+	case string:
+		n.Tag, n.Style = "!!str", yaml.DoubleQuotedStyle
+	case json.Number:
+		n.Tag = "!!float"
+	case bool:
+		n.Tag = "!!bool"
+	}
+	return n
+}
+
+// converter turns nodes into values, and stops at the first mistake.
+type converter struct {
+	oldBooleans, hasOldBooleans bool
+	values, bytes               int
+	mistake                     *Mistake
+}
+
+func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
+	if c.values++; c.mistake == nil && (c.values > maxValues || depth > maxDepth) {
+		why := fmt.Sprintf("the file has more than %d values, or more than %d levels", maxValues, maxDepth)
+		c.mistake = &Mistake{Line: at.line, Why: why}
+	}
+	if c.bytes += len(n.Value); c.mistake == nil && c.bytes > maxText {
+		why := "with each use of an alias, the file has more than " + config.Size(maxText).String() + " of text"
+		c.mistake = &Mistake{Line: at.line, Why: why}
+	}
+	if c.mistake != nil {
+		return nil
+	}
+
+	switch n.Kind {
+	case yaml.AliasNode:
+		return c.convert(n.Alias, at, depth+1)
+	case yaml.MappingNode:
+		return c.object(n, at, depth)
+	case yaml.SequenceNode:
+		list := make([]any, len(n.Content))
+		at.isList, at.children = true, map[string]*place{}
+		for i, element := range n.Content {
+			child := &place{line: element.Line}
+			list[i], at.children[strconv.Itoa(i)] = c.convert(element, child, depth+1), child
+		}
+		return list
+	}
+	return c.scalar(n)
+}
+
+func (c *converter) object(n *yaml.Node, at *place, depth int) map[string]any {
+	object, merged := map[string]any{}, []*yaml.Node(nil)
+	at.children = map[string]*place{}
+	for i := 0; i+1 < len(n.Content) && c.mistake == nil; i += 2 {
+		key, value := n.Content[i], n.Content[i+1]
+		c.bytes += len(key.Value)
+		switch first := at.children[key.Value]; {
+		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
+			merged = append(merged, value.Content...)
+		case key.Tag == "!!merge":
+			merged = append(merged, value)
+		case first != nil:
+			c.mistake = &Mistake{key.Line, clip(key.Value, 100), fmt.Sprintf("this key is in line %d already", first.line)}
+		default:
+			child := &place{line: key.Line}
+			object[key.Value], at.children[key.Value] = c.convert(value, child, depth+1), child
+		}
+	}
+
+	for _, other := range merged {
+		from := &place{line: other.Line}
+		members, _ := c.convert(other, from, depth+1).(map[string]any)
+		for key, value := range members {
+			if at.children[key] == nil {
+				object[key], at.children[key] = value, from.children[key]
+			}
+		}
+	}
+	return object
+}
+
+var oldBooleans = map[string]bool{"yes": true, "on": true, "no": false, "off": false}
+
+func (c *converter) scalar(n *yaml.Node) any {
+	switch n.Tag {
+	case "!!null":
+		return nil
+	case "!!bool":
+		return strings.EqualFold(n.Value, "true")
+	case "!!int", "!!float":
+		return number(n)
+	}
+	if b, isOld := oldBooleans[strings.ToLower(n.Value)]; isOld && n.Style == 0 {
+		if c.hasOldBooleans = true; c.oldBooleans {
+			return b
+		}
+	}
+	return n.Value
+}
+
+// number returns a finite number, because the library computes all digits. NaN is text, as JSON has no such number.
+func number(n *yaml.Node) any {
+	if whole, err := strconv.ParseInt(n.Value, 10, 64); err == nil {
+		return whole
+	}
+	x, err := strconv.ParseFloat(n.Value, 64)
+	if errors.Is(err, strconv.ErrSyntax) && n.Decode(&x) != nil || math.IsNaN(x) {
+		return n.Value
+	}
+	return max(-math.MaxFloat64, min(x, math.MaxFloat64))
+}

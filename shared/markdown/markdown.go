@@ -1,0 +1,168 @@
+// Package markdown shows the descriptions that authors write. They are CommonMark with tables, but without HTML, which
+// stays text: <z> is a mean redshift. The manual and notebooks have rules of their own.
+package markdown
+
+import (
+	"html"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+// The content security policy of pages forbids the style attributes with which goldmark would align cells.
+var converter = goldmark.New(
+	goldmark.WithParser(parser.NewParser(
+		parser.WithBlockParsers(without(parser.DefaultBlockParsers(), parser.NewHTMLBlockParser())...),
+		parser.WithInlineParsers(without(parser.DefaultInlineParsers(), parser.NewRawHTMLParser())...),
+		parser.WithParagraphTransformers(parser.DefaultParagraphTransformers()...),
+	)),
+	goldmark.WithExtensions(
+		extension.Linkify, extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+	),
+)
+
+func without(parsers []util.PrioritizedValue, unwanted any) []util.PrioritizedValue {
+	return slices.DeleteFunc(parsers, func(p util.PrioritizedValue) bool { return p.Value == unwanted })
+}
+
+// tooNested finds many marks of quotes and lists at the start of a line.
+var tooNested = regexp.MustCompile(`(?m)^(?:[ \t]*(?:>|[-+*][ \t]|\d+[.)][ \t])){20}`)
+
+// IsCostly reports whether converting a text can need time or memory by the square of its size: deep nesting, a table
+// whose short rows are filled up, or many uses of one long link. Show such a text as it is.
+func IsCostly(text string) bool {
+	columns := 0
+	for line := range strings.Lines(text) {
+		columns = max(columns, strings.Count(line, "|"))
+	}
+	return len(text) > 64<<10 || tooNested.MatchString(text) || columns*strings.Count(text, "\n") > 50_000 ||
+		strings.Contains(text, "]:") && strings.Count(text, "[")*len(text) > 8<<20
+}
+
+// HTML returns a description as HTML that is safe in a page. A single paragraph has no element around it.
+func HTML(description string) string {
+	if IsCostly(description) {
+		return html.EscapeString(description)
+	}
+	source := []byte(description)
+	document := Parse(converter, source)
+	if document == nil {
+		return html.EscapeString(description)
+	}
+	adapt(document, source)
+
+	var out strings.Builder
+	_ = converter.Renderer().Render(&out, source, document) // writing to memory cannot fail
+	if document.ChildCount() == 1 && document.FirstChild().Kind() == ast.KindParagraph {
+		return strings.TrimSuffix(strings.TrimPrefix(out.String(), "<p>"), "</p>\n")
+	}
+	return strings.ReplaceAll(out.String(), "<pre>", `<pre tabindex="0">`)
+}
+
+// Parse returns the tree of a text, or nil if the tree or its HTML would be far larger than the text.
+func Parse(dialect goldmark.Markdown, source []byte) ast.Node {
+	if tableCells(string(source)) > 2*len(source) {
+		return nil
+	}
+	document := dialect.Parser().Parse(text.NewReader(source))
+	if linkBytes(document) > len(source)+maxRepeated {
+		return nil
+	}
+	return document
+}
+
+// maxRepeated is how many bytes links can repeat of the addresses and titles that they refer to.
+const maxRepeated = 64 << 10
+
+// tableCells returns at least the number of cells in the rows of all tables. The library fills up short rows.
+func tableCells(source string) (cells int) {
+	columns := 0
+	for line := range strings.Lines(source) {
+		if strings.Trim(line, " \t\r\n") == "" {
+			columns = 0
+		} else if strings.Trim(line, "|-:> \t\r\n\v\f") == "" {
+			columns = max(columns, strings.Count(line, "|")+1)
+		}
+		cells += columns
+	}
+	return cells
+}
+
+func linkBytes(node ast.Node) (size int) {
+	switch n := node.(type) {
+	case *ast.Link:
+		size = len(n.Destination) + len(n.Title)
+	case *ast.Image:
+		size = len(n.Destination) + len(n.Title)
+	}
+	for child := node.FirstChild(); child != nil; child = child.NextSibling() {
+		size += linkBytes(child)
+	}
+	return size
+}
+
+var webAddress = regexp.MustCompile(`(?i)^(https?://|ftp://|mailto:)`)
+
+// adapt puts headings below that of the page, and leaves only links to the web. A picture becomes a link, because pages
+// load nothing from other servers.
+func adapt(parent ast.Node, source []byte) {
+	for node := parent.FirstChild(); node != nil; node = node.NextSibling() {
+		adapt(node, source)
+		switch n := node.(type) {
+		case *ast.Heading:
+			n.Level = 2
+		case *ast.Image:
+			node = replaceByLink(n, n.Destination)
+		case *ast.Link:
+			node = replaceByLink(n, n.Destination)
+		case *ast.AutoLink:
+			if n.AutoLinkType == ast.AutoLinkURL && !webAddress.Match(n.URL(source)) {
+				node = ast.NewString([]byte("<" + string(n.Label(source)) + ">"))
+				parent.ReplaceChild(parent, n, node)
+			}
+		}
+	}
+}
+
+// replaceByLink returns the last node that replaces old. Any other target than the web stays text: "flux[0](t)".
+func replaceByLink(old ast.Node, target []byte) ast.Node {
+	parent := old.Parent()
+	if !webAddress.Match(target) {
+		parent.InsertBefore(parent, old, ast.NewString([]byte("[")))
+		for old.HasChildren() {
+			parent.InsertBefore(parent, old, old.FirstChild())
+		}
+		end := ast.NewString([]byte("](" + string(target) + ")"))
+		parent.ReplaceChild(parent, old, end)
+		return end
+	}
+
+	link := ast.NewLink()
+	link.Destination = target
+	for old.HasChildren() {
+		link.AppendChild(link, old.FirstChild())
+	}
+	if !link.HasChildren() {
+		link.AppendChild(link, ast.NewString(target))
+	}
+	parent.ReplaceChild(parent, old, link)
+	return link
+}
+
+var (
+	heading = regexp.MustCompile(`(?s)<h2>.*?</h2>`)
+	tag     = regexp.MustCompile(`<[^>]*>`)
+)
+
+// Plain returns a description as one line of text, without its headings, for places that cannot show more.
+func Plain(description string) string {
+	text := tag.ReplaceAllString(heading.ReplaceAllString(HTML(description), ""), "")
+	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
+}

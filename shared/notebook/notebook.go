@@ -1,0 +1,91 @@
+// Package notebook reads Jupyter notebooks of format 4. The coordinator's package preview shows them, and package
+// starter makes a definition from one.
+package notebook
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"consort/shared/usertext"
+)
+
+// ErrTooLarge is returned for a notebook whose parts would need too much memory.
+var ErrTooLarge = errors.New("the notebook has too many parts")
+
+// Notebook is the content of a file .ipynb.
+type Notebook struct {
+	Format   int `json:"nbformat"`
+	Cells    []Cell
+	Metadata struct {
+		Kernel   struct{ Language string } `json:"kernelspec"`
+		Language struct{ Name string }     `json:"language_info"`
+	}
+}
+
+// Cell is a cell with its outputs.
+type Cell struct {
+	Type        string `json:"cell_type"` // "code", "markdown" or "raw"
+	Source      Text
+	Count       *int `json:"execution_count"` // nil if it has not run
+	Metadata    struct{ Tags []string }
+	Outputs     []Output
+	Attachments map[string]Forms // by name
+}
+
+// Output is what a cell has printed, shown or raised.
+type Output struct {
+	Type      string `json:"output_type"` // "stream", "error", "display_data" or "execute_result"
+	Name      string // of a stream
+	Text      Text   // of a stream
+	Traceback []string
+	Data      Forms
+}
+
+// Forms has one value in several forms, by media type.
+type Forms map[string]Text
+
+// Text is a text, which a file can have as a list of lines. Other values, such as the data of widgets, are empty.
+type Text string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *Text) UnmarshalJSON(data []byte) error {
+	var lines []string
+	switch {
+	case data[0] == '"':
+		return json.Unmarshal(data, (*string)(t))
+	case data[0] == '[' && json.Unmarshal(data, &lines) == nil:
+		*t = Text(strings.Join(lines, ""))
+	}
+	return nil
+}
+
+// Parse reads a notebook.
+func Parse(data []byte) (*Notebook, error) {
+	if bytes.Count(data, []byte("{")) > 200_000 || bytes.Count(data, []byte(",")) > 2_000_000 {
+		return nil, ErrTooLarge
+	}
+	if usertext.Mark(data) != "" {
+		data = []byte(usertext.Decode(data))
+	}
+	n := new(Notebook)
+	if err := json.Unmarshal(data, n); err != nil {
+		return nil, fmt.Errorf("this is not a Jupyter notebook: %w", err)
+	}
+	if n.Format != 4 {
+		return nil, errors.New("this is not a Jupyter notebook of format 4; open it in Jupyter, and save it again")
+	}
+	return n, nil
+}
+
+// Language returns the language of the code in lower case. It is Python if the notebook names none.
+func (n *Notebook) Language() string {
+	for _, name := range []string{n.Metadata.Language.Name, n.Metadata.Kernel.Language} {
+		if name != "" {
+			return strings.ToLower(name)
+		}
+	}
+	return "python"
+}

@@ -1,0 +1,185 @@
+"""Sends a large file with the tus protocol, by the rules of shared/userapi/resume.go."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import time
+from collections.abc import Callable, Iterator
+
+from ._errors import ConsortError, Refused, Unreachable, warn
+from ._files import Content
+from ._http import Connection, Json, path, read_body, read_json
+
+RESUMABLE_FROM = 32 << 20  # bytes
+
+_FIRST_PIECE, _SMALLEST_PIECE, _LARGEST_PIECE = 1 << 20, 64 << 10, 256 << 20
+_OUTAGE_SECONDS = 300.0  # for which an upload is retried while it does not advance
+_AWAY_SECONDS = 120.0  # for which the coordinator with the first part may be away
+_MAX_BEGINNINGS = 4
+_TUS = {"Tus-Resumable": "1.0.0"}
+
+
+def send(connection: Connection, name: str, kind: str, content: Content, advance: Callable[[int], None]) -> str | None:
+    """Return the id of a complete upload of a file, or None if the file must be sent in one request.
+
+    An earlier upload of the same file is continued. `advance` gets each change of the bytes that are sent.
+    """
+    sender = _Sender(connection, name, kind, content, advance)
+    try:
+        sender.begin()
+    except Refused as error:
+        # An older server lacks the route. And a file that the user has already needs no space.
+        if error.status not in (404, 405) and error.code not in ("feature-level", "over-limit"):
+            raise
+        why = "your space has no room for it as a new file" if error.code == "over-limit" else "the server is too old"
+        warn([f"{name} is sent in one request, which cannot be resumed: {why}"])
+        return None
+    return sender.run()
+
+
+class _Sender:
+    def __init__(
+        self, connection: Connection, name: str, kind: str, content: Content, advance: Callable[[int], None]
+    ) -> None:
+        self._connection, self._name, self._content, self._advance = connection, name, content, advance
+        self._key = content.fingerprint(name)
+        metadata = {"filename": name, "filetype": kind}
+        self._metadata = ",".join(f"{key} {base64.b64encode(text.encode()).decode()}" for key, text in metadata.items())
+        self._id = ""
+        self._upload: Json = {}  # empty: its offset must be read
+        self._digest, self._hashed = hashlib.sha256(), 0
+        self._shown = self._reached = self._beginnings = 0
+        self._piece, self._piece_limit = _FIRST_PIECE, _LARGEST_PIECE
+        self._failed_at = self._away_since = 0.0  # 0 while it advances
+        self._problem = ""
+
+    def begin(self) -> None:
+        headers = {
+            **_TUS,
+            "Idempotency-Key": self._key,
+            "Upload-Length": str(self._content.size),
+            "Upload-Metadata": self._metadata,
+        }
+        self._id = self._connection.send("POST", path("uploads"), read_json, headers=headers)["id"]
+        self._beginnings += 1
+
+    def run(self) -> str:
+        while True:
+            try:
+                if self._step():
+                    return self._id
+            except (Refused, Unreachable) as error:
+                self._recover(error)
+                time.sleep(min(5.0, 0.2 + (time.monotonic() - self._failed_at) / 2 if self._failed_at else 0))
+
+    def _step(self) -> bool:
+        """Send one request, and return whether the upload is complete and correct."""
+        if not self._id:
+            self.begin()
+        elif self._upload.get("state") == "complete":
+            return self._compare()
+        elif self._upload and self._upload["offset"] < self._content.size:
+            self._send_piece(self._upload["offset"])
+        else:
+            self._upload = self._connection.get(path("uploads", self._id), wait=20 if self._upload else 0)
+            self._away_since = 0
+            self._reach(self._upload["offset"])
+            if (problem := self._upload.get("problem", "")) not in ("", self._problem):
+                self._problem = problem
+                warn([f"{self._name} has arrived; {problem}"])
+        return False
+
+    def _reach(self, offset: int) -> None:
+        if offset > self._reached or offset == self._content.size:
+            self._reached, self._failed_at = offset, 0
+        self._upload["offset"] = offset
+        self._show(offset)
+
+    def _show(self, sent: int) -> None:
+        self._advance(sent - self._shown)
+        self._shown = sent
+
+    def _read(self, start: int, end: int) -> Iterator[bytes]:
+        """Return a part of the file, and hash each byte once."""
+        for chunk in self._content.part(start, end):
+            if start <= self._hashed < start + len(chunk):
+                self._digest.update(memoryview(chunk)[self._hashed - start :])
+                self._hashed = start + len(chunk)
+            start += len(chunk)
+            yield chunk
+
+    def _hash_up_to(self, offset: int) -> None:
+        for _ in self._read(self._hashed, max(offset, self._hashed)):
+            pass
+
+    def _send_piece(self, offset: int) -> None:
+        self._hash_up_to(offset)
+        length = min(self._piece, self._content.size - offset)
+
+        def chunks() -> Iterator[bytes]:
+            self._show(offset)
+            for chunk in self._read(offset, offset + length):
+                yield chunk
+                self._show(self._shown + len(chunk))
+
+        headers = {**_TUS, "Content-Type": "application/offset+octet-stream", "Upload-Offset": str(offset)}
+        self._piece = min(_FIRST_PIECE, self._piece_limit)  # small after an error, so that a refusal can be read
+        try:
+            target, body = path("uploads", self._id), _Piece(length, chunks)
+            self._connection.send("PATCH", target, read_body, retry_for=0, data=body, headers=headers)
+        except Refused as error:
+            if error.status == 413:  # a proxy limits the size of requests
+                self._piece_limit = length // 2
+                self._piece = min(self._piece, self._piece_limit)
+            raise
+        self._piece = min(4 * length, self._piece_limit)
+        self._reach(offset + length)
+
+    def _compare(self) -> bool:
+        self._hash_up_to(self._content.size)
+        if self._content.fingerprint(self._name) != self._key:
+            self._connection.delete(path("uploads", self._id))
+            raise ConsortError(f"{self._name} has changed while it was sent; submit again")
+        if self._upload["sha256"] == self._digest.hexdigest():
+            return True
+        self._begin_again("the bytes at the server have another SHA-256")
+        return False
+
+    def _begin_again(self, why: str) -> None:
+        self._connection.delete(path("uploads", self._id))
+        if self._beginnings >= _MAX_BEGINNINGS:
+            raise ConsortError(f"the upload of {self._name} was begun {self._beginnings} times; {why}")
+        warn([f"the upload of {self._name} begins again: {why}"])
+        self._id, self._upload, self._digest, self._hashed = "", {}, hashlib.sha256(), 0
+        self._reached, self._failed_at, self._away_since = 0, 0, 0
+
+    def _recover(self, error: Refused | Unreachable) -> None:
+        """Return if the upload can go on after an error."""
+        now, self._upload = time.monotonic(), {}
+        self._failed_at = self._failed_at or now
+        if error.code == "upload-away":
+            self._away_since = self._away_since or now
+            if now - self._away_since >= _AWAY_SECONDS:
+                return self._begin_again("the coordinator with its first part stays away")
+        if isinstance(error, Refused):
+            if error.status == 404 and self._id:
+                return self._begin_again("the server does not have its first part any more")
+            if error.status not in (409, 423) and (error.status != 413 or self._piece_limit < _SMALLEST_PIECE):
+                raise error
+        if now - self._failed_at >= _OUTAGE_SECONDS:
+            raise Unreachable(f"{error}; submit again within a week to continue the upload of {self._name}") from None
+        return None
+
+
+class _Piece:
+    """A body with a length, which can be read again."""
+
+    def __init__(self, length: int, chunks: Callable[[], Iterator[bytes]]) -> None:
+        self._length, self._chunks = length, chunks
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __iter__(self) -> Iterator[bytes]:
+        return self._chunks()
