@@ -2,9 +2,12 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,15 +21,20 @@ const erasePause = time.Second
 //
 // The log removes a file only when all its entries are removed, and on a quiet node the last file would stay for
 // months. So the next entry is stored with padding that fills the file. Erase waits for that entry.
+//
+// The log's first index does not show that the files are removed: the last reader of the old entries does that, later.
 func (r *Replica) Erase(ctx context.Context) error {
-	var last uint64
+	files, err := fs.Glob(os.DirFS(r.cfg.Dir), "log/*.wal")
+	if err != nil {
+		return fmt.Errorf("list the files of the Raft log: %w", err)
+	}
 	select {
-	case last = <-r.logStore.padNext(r.cfg.segmentBytes):
+	case <-r.logStore.padNext(r.cfg.segmentBytes):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 
-	for first := last; first != 0 && first <= last; {
+	for slices.ContainsFunc(files, r.hasFile) {
 		select {
 		case <-time.After(erasePause):
 		case <-ctx.Done():
@@ -35,15 +43,17 @@ func (r *Replica) Erase(ctx context.Context) error {
 		if r.sending.isRecent() { // a follower needs the entries after its copy
 			continue
 		}
-		err := r.takeReference(ctx, 0)
-		if err != nil {
+		if err := r.takeReference(ctx, 0); err != nil {
 			return err
-		}
-		if first, err = r.wal.FirstIndex(); err != nil {
-			return fmt.Errorf("read Raft log: %w", err)
 		}
 	}
 	return r.removeOldSnapshots()
+}
+
+// hasFile reports whether the replica's folder may still contain the named file.
+func (r *Replica) hasFile(name string) bool {
+	_, err := os.Stat(filepath.Join(r.cfg.Dir, name))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // removeOldSnapshots removes all snapshots except the newest, where the log begins.
@@ -62,15 +72,15 @@ func (r *Replica) removeOldSnapshots() error {
 
 // padding is a request to store the next entry with padding.
 type padding struct {
-	bytes int
-	index chan uint64 // gets the entry's index
+	bytes  int
+	stored chan struct{}
 }
 
-// padNext requests padding for the next entry. The channel receives the entry's index when it is stored.
-func (l *logStore) padNext(bytes int) <-chan uint64 {
-	f := &padding{bytes, make(chan uint64, 1)}
+// padNext requests padding for the next entry. The channel is closed when the entry is stored.
+func (l *logStore) padNext(bytes int) <-chan struct{} {
+	f := &padding{bytes, make(chan struct{})}
 	l.nextPadding.Store(f)
-	return f.index
+	return f.stored
 }
 
 // storePadded stores entries, and adds padding to the last one if it was requested.
@@ -83,7 +93,7 @@ func (l *logStore) storePadded(logs []*raft.Log) error {
 	last.Extensions = append(last.Extensions, make([]byte, f.bytes)...)
 	err := l.LogStore.StoreLogs(logs)
 	if err == nil {
-		f.index <- last.Index
+		close(f.stored)
 	}
 	return err
 }
