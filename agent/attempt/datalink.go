@@ -19,7 +19,9 @@ import (
 const maxDataLinks = 3
 
 // dataLinkTarget returns the URL of the file if the download of an address is a DataLink answer, and otherwise "".
-func (a *Attempt) dataLinkTarget(ctx context.Context, in *input, address string, got staging.Download) (string, error) {
+func (a *Attempt) dataLinkTarget(
+	ctx context.Context, in *input, address string, got staging.Download, credential *siteapi.Credential,
+) (string, error) {
 	var link string
 	var problem error
 	err := a.rt.Cache.Use(got.SHA256, func(f *os.File) error {
@@ -30,12 +32,19 @@ func (a *Attempt) dataLinkTarget(ctx context.Context, in *input, address string,
 		return "", placeFailure(ctx, in, err)
 	}
 	bundle, err := a.loadDefinition(ctx)
-	if err != nil || readsDataLink(in.def, bundle.Definition.Format) {
+	if err != nil || readsDataLink(in.def) {
 		return "", err
 	}
 
 	if problem == nil {
 		link, problem = resolveLink(address, link)
+	}
+	if bundle.Definition.Format < 2 { // a published definition may be one that reads such tables
+		if problem == nil {
+			a.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
+				in.Name, withoutSecret(prov.PublicURL(link), credential))
+		}
+		return "", nil
 	}
 	if problem != nil {
 		return "", failf(definition.ClassUser, "input %s: %s is a DataLink answer, but %v",
@@ -44,12 +53,9 @@ func (a *Attempt) dataLinkTarget(ctx context.Context, in *input, address string,
 	return link, nil
 }
 
-// readsDataLink reports whether an input is for the table of links itself. A published definition that takes any
-// VOTable may be one that reads such tables.
-func readsDataLink(in *definition.Input, format int) bool {
-	return slices.ContainsFunc(in.ContentType, func(t string) bool {
-		return strings.Contains(strings.ToLower(t), "datalink") || format < 2 && strings.HasSuffix(definition.BareType(t), "xml")
-	})
+// readsDataLink reports whether an input is for the table of links itself.
+func readsDataLink(in *definition.Input) bool {
+	return slices.ContainsFunc(in.ContentType, func(t string) bool { return strings.Contains(strings.ToLower(t), "datalink") })
 }
 
 // resolveLink returns the URL of a link in the document at an address.

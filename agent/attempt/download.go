@@ -46,7 +46,7 @@ func (a *Attempt) download(ctx context.Context, in *input) (err error) {
 		if err != nil {
 			return err
 		}
-		next, err := a.dataLinkTarget(ctx, in, address, got)
+		next, err := a.dataLinkTarget(ctx, in, address, got, limits.Credential)
 		if err != nil {
 			return err
 		}

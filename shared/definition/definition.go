@@ -178,6 +178,9 @@ type Input struct {
 	Example string `toml:"example" json:"example,omitempty"` // one of Files
 	Edit    bool   `toml:"edit" json:"edit,omitempty"`       // forms have a text box for the file
 	Schema  string `toml:"schema" json:"schema,omitempty"`   // one of Files: a JSON Schema for the file
+
+	// S3IsID is set in format 1 if the input takes identifiers. An s3:// address is one of them there.
+	S3IsID bool `toml:"-" json:"s3_is_id,omitempty"`
 }
 
 // InWorkFolder reports whether the files of the input are in the working directory itself, with plain names.

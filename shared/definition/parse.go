@@ -146,7 +146,9 @@ func (l *lint) convert(doc *document) *Definition {
 	}
 
 	for i := range doc.Input {
-		d.Inputs = append(d.Inputs, newInput(&doc.Input[i]))
+		in := newInput(&doc.Input[i])
+		in.S3IsID = d.Format < 2 && in.Takes(FromID)
+		d.Inputs = append(d.Inputs, in)
 		for _, key := range []string{"example", "edit", "schema"} {
 			l.inputKeys = l.inputKeys || l.where.Has(fmt.Sprintf("input[%d].%s", i, key))
 		}

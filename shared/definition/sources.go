@@ -32,10 +32,10 @@ func BareType(contentType string) string {
 
 const s3Scheme = "s3://"
 
-// ParseReference is the function ParseReference for this input. An s3:// address stays an identifier or a text where
-// it can be one, because published definitions read it so.
+// ParseReference is the function ParseReference for this input. An s3:// address is an identifier or a text where
+// published definitions read it so, and where it cannot be a URL.
 func (in *Input) ParseReference(text string) Reference {
-	if isS3(text) && (in.AsText || in.Takes(FromID) && !in.Takes(FromURL)) {
+	if isS3(text) && (in.AsText || in.S3IsID || in.Takes(FromID) && !in.Takes(FromURL)) {
 		return Reference{Kind: FromID, Ref: text}
 	}
 	return ParseReference(text)

@@ -63,3 +63,13 @@ func TestS3StaysAnIdentifier(t *testing.T) {
 		}
 	}
 }
+
+func TestS3InPublishedDefinitions(t *testing.T) {
+	const input = `input = [{ name = 'i', from = ['url', 'id'], url = 'https://a.example/{ID}' }]
+output = [{ name = 'a', main = true, file = 'a' }]`
+	for format, want := range map[string]Source{"1": FromID, "2": FromURL} {
+		if got := withOutputs(t, format, input).Input("i").ParseReference("s3://bucket/key").Kind; got != want {
+			t.Errorf("format %s: got a %s, want a %s", format, got, want)
+		}
+	}
+}
