@@ -169,7 +169,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 
-	if rt.Stays, err = stay.Open(rt.Dir); err != nil {
+	if rt.Stays, err = stay.Open(rt.Dir, rt.Logger); err != nil {
 		return nil, err
 	}
 

@@ -86,6 +86,7 @@ func (w *statusWriter) collect(running bool) status.Status {
 		FreeSlots: a.freeCapacity().Slots, Drained: drained, Problem: ready.problem, Jobs: w.jobs(),
 		Unprotected: ready.exposure.String(),
 	}
+	s.StayingResults, s.LostResults, s.StayingBytes = a.rt.Stays.Usage()
 	for i, rule := range ready.accepts {
 		if rule.Problem != "" {
 			s.BlockedRules = append(s.BlockedRules, status.BlockedRule{Rule: i + 1, Problem: rule.Problem})

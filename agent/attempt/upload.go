@@ -274,7 +274,6 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 			Folder: string(a.dir), Local: filepath.Join(a.dir.work(), o.localPath()), Remote: o.Path, Size: o.Size,
 		})
 	}
-	// Push repeats Offsets after any error. So a final one, such as for a stale attempt, has to end the push.
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	up.Accepted = a.uploadStall.reset
@@ -284,13 +283,7 @@ func (a *Attempt) pushFiles(ctx context.Context, outputs []sentFile, which []int
 			stop(err)
 		}
 	}
-	up.Offsets = func(ctx context.Context, path string) (int64, string, error) {
-		answer, err := a.rt.Client.Offsets(ctx, a.Ref(), a.uploadNode(), []string{path})
-		if client.IsFinal(err) {
-			stop(err)
-		}
-		return answer.Offsets[path], answer.SHA256[path], err
-	}
+	up.Offsets = a.rt.Client.OffsetsForPush(a.Ref(), a.uploadNode, stop)
 
 	pushed, err := a.rt.Pusher.Push(ctx, up)
 	switch {

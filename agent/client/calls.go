@@ -91,6 +91,20 @@ func (c *Client) Offsets(ctx context.Context, ref Ref, node string, paths []stri
 	return answer, err
 }
 
+// OffsetsForPush returns the function staging.Upload.Offsets. A push repeats that function after any error. So a final
+// one, such as for a stale attempt, is also passed to stop.
+func (c *Client) OffsetsForPush(
+	ref Ref, node func() string, stop context.CancelCauseFunc,
+) func(context.Context, string) (int64, string, error) {
+	return func(ctx context.Context, path string) (int64, string, error) {
+		answer, err := c.Offsets(ctx, ref, node(), []string{path})
+		if IsFinal(err) {
+			stop(err)
+		}
+		return answer.Offsets[path], answer.SHA256[path], err
+	}
+}
+
 // Seal has the files that were sent to a node checked, synced and moved into the store. See also IsAway.
 func (c *Client) Seal(ctx context.Context, ref Ref, node string, files []siteapi.File) (siteapi.SealResponse, error) {
 	timeout := sealTimeout

@@ -48,6 +48,10 @@ type Status struct {
 
 	BlockedRules []BlockedRule `json:"blockedRules,omitempty"`
 	Unprotected  string        `json:"unprotected,omitempty"` // what jobs can do with the key and the policy
+
+	StayingResults int   `json:"stayingResults"`
+	LostResults    int   `json:"lostResults"`  // of those
+	StayingBytes   int64 `json:"stayingBytes"` // that they take of the policy's room
 }
 
 // BlockedRule is a rule of the policy for which the site accepts no jobs at the moment.

@@ -127,7 +127,7 @@ func (s *Store) noticeDeleted() {
 	defer s.mu.Unlock()
 	for ref, old := range deleted {
 		if s.results[ref] == old && !old.storing && old.bytes > 0 {
-			s.setLocked(ref, &result{record: old.record, damaged: true})
+			s.setLocked(ref, &result{record: old.record, damaged: true, cause: errors.New("its folder was deleted")})
 		}
 	}
 }

@@ -169,13 +169,8 @@ func (s *Server) push(ctx context.Context, ref siteapi.StayRef, up *staging.Uplo
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	up.Reached = func(node string) { up.Node = node }
-	up.Offsets = func(ctx context.Context, path string) (int64, string, error) {
-		answer, err := s.Client.Offsets(ctx, siteapi.AttemptRef{Job: up.Job, Epoch: up.Epoch}, up.Node, []string{path})
-		if client.IsFinal(err) { // Push would repeat the call
-			stop(err)
-		}
-		return answer.Offsets[path], answer.SHA256[path], err
-	}
+	up.Offsets = s.Client.OffsetsForPush(siteapi.AttemptRef{Job: up.Job, Epoch: up.Epoch},
+		func() string { return up.Node }, stop)
 	pushed, err := s.Push(ctx, *up)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,6 +32,8 @@ const (
 	folderName = "stay"
 	recordName = "stay.json"
 	maxRecord  = 64 << 20 // bytes
+
+	damagedEnding = ".damaged" // of a file whose content has changed
 )
 
 // record describes the files of a result.
@@ -44,13 +47,15 @@ type record struct {
 type result struct {
 	record
 	bytes   int64
-	damaged bool // also while it is being stored
+	damaged bool  // also while it is being stored
+	cause   error // of the damage
 	storing bool
 }
 
 // Store has the results that stay. It is safe for concurrent use.
 type Store struct {
 	work    string
+	logger  *slog.Logger
 	changed chan struct{} // a value after a result was added or damaged
 
 	mu      sync.Mutex
@@ -59,15 +64,15 @@ type Store struct {
 }
 
 // Open returns the store in a work folder.
-func Open(work string) (*Store, error) {
-	s := &Store{work: work, changed: make(chan struct{}, 1), results: map[siteapi.StayRef]*result{}}
+func Open(work string, logger *slog.Logger) (*Store, error) {
+	s := &Store{work: work, logger: logger, changed: make(chan struct{}, 1), results: map[siteapi.StayRef]*result{}}
 	folders, err := os.ReadDir(filepath.Join(work, folderName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list the results that stay: %w", err)
 	}
 	for _, f := range folders {
 		if ref, ok := parseName(f.Name()); ok && len(s.results) < siteapi.MaxStays {
-			s.results[ref] = s.read(ref)
+			s.setLocked(ref, s.read(ref))
 		}
 	}
 	return s, nil
@@ -89,26 +94,47 @@ func parseName(name string) (ref siteapi.StayRef, ok bool) {
 
 func (s *Store) folderOf(ref siteapi.StayRef) string { return filepath.Join(s.work, nameOf(ref)) }
 
-// read reads the record of a result, and checks that its files have their sizes.
+// read reads the record of a result, and checks that its files can be opened and have their sizes.
 func (s *Store) read(ref siteapi.StayRef) *result {
-	r, dir := &result{damaged: true}, s.folderOf(ref)
+	r, dir := new(result), s.folderOf(ref)
 	f, _, err := jobfile.Open(dir, filepath.Join(dir, recordName))
+	if err == nil {
+		defer f.Close()
+		err = json.NewDecoder(io.LimitReader(f, maxRecord)).Decode(&r.record)
+	}
 	if err != nil {
-		return r
+		return &result{damaged: true, cause: fmt.Errorf("read its record: %w", err)}
 	}
-	defer f.Close()
-	if json.NewDecoder(io.LimitReader(f, maxRecord)).Decode(&r.record) != nil {
-		return &result{damaged: true}
-	}
-	r.damaged = false
 	for sum, size := range r.Sizes {
 		if !ids.ValidSHA256(sum) {
-			return &result{damaged: true}
+			return &result{damaged: true, cause: errors.New("its record is malformed")}
 		}
-		info, err := os.Lstat(filepath.Join(dir, sum))
-		r.bytes, r.damaged = r.bytes+size, r.damaged || err != nil || info.Size() != size
+		err := checkFile(dir, sum, size)
+		if err != nil {
+			r.damaged, r.cause = true, err
+		}
+		if !errors.Is(err, fs.ErrNotExist) || exists(filepath.Join(dir, sum+damagedEnding)) {
+			r.bytes += size
+		}
 	}
 	return r
+}
+
+func checkFile(dir, sum string, size int64) error {
+	f, info, err := jobfile.Open(dir, filepath.Join(dir, sum))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if info.Size() != size {
+		return fmt.Errorf("%s has %d bytes instead of %d", sum, info.Size(), size)
+	}
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 // recheck looks at the files of a result again, so that a loss is noticed, and so are files that have come back.
@@ -116,7 +142,7 @@ func (s *Store) recheck(ref siteapi.StayRef) {
 	s.mu.Lock()
 	old := s.results[ref]
 	s.mu.Unlock()
-	if old == nil {
+	if old == nil || old.storing {
 		return
 	}
 	r := s.read(ref)
@@ -125,13 +151,19 @@ func (s *Store) recheck(ref siteapi.StayRef) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.results[ref] == old && old.damaged != r.damaged {
+	if s.results[ref] == old && (old.damaged != r.damaged || old.bytes != r.bytes) {
 		s.setLocked(ref, r)
 	}
 }
 
 // setLocked replaces a result, or removes it with nil. The caller holds mu.
 func (s *Store) setLocked(ref siteapi.StayRef, r *result) {
+	switch old := s.results[ref]; {
+	case r == nil && old != nil && !old.storing:
+		s.logger.Info("deleted a result that has stayed", "job", ref.Job, "result", ref.Output, "bytes", old.bytes)
+	case r != nil && r.damaged && (old == nil || !old.damaged):
+		s.logger.Warn("a result that has stayed is lost", "job", ref.Job, "result", ref.Output, "reason", r.cause)
+	}
 	if s.results[ref] = r; r == nil {
 		delete(s.results, ref)
 	}
@@ -190,6 +222,7 @@ func (s *Store) Use(sum string, read func(*os.File) error) error {
 			return err
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, jobfile.ErrIrregular) {
+		s.recheck(ref)
 		return fmt.Errorf("open a result that has stayed: %w", err)
 	}
 	return errors.Join(fmt.Errorf("%s was damaged: %w", sum, staging.ErrNotCached), s.setAside(ref, sum))
@@ -200,7 +233,7 @@ func (s *Store) setAside(ref siteapi.StayRef, sum string) error {
 	defer s.recheck(ref)
 	return s.inWork(func(work *os.Root) error {
 		name := filepath.Join(nameOf(ref), sum)
-		if err := work.Rename(name, name+".damaged"); !errors.Is(err, fs.ErrNotExist) {
+		if err := work.Rename(name, name+damagedEnding); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
@@ -247,6 +280,18 @@ func (s *Store) list() []siteapi.StayInfo {
 		}
 	}
 	return all
+}
+
+// Usage returns how many results the store has, how many of them are lost, and the room that all of them take.
+func (s *Store) Usage() (results, lost int, bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.results {
+		if bytes += r.bytes; r.damaged && !r.storing {
+			lost++
+		}
+	}
+	return len(s.results), lost, bytes
 }
 
 // awaitChange returns when a result was added, damaged or removed, or when ctx ends.

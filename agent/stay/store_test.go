@@ -2,6 +2,7 @@ package stay
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +18,7 @@ func refOf(output string) siteapi.StayRef { return siteapi.StayRef{Job: job, Epo
 
 func mustOpen(t *testing.T, work string) *Store {
 	t.Helper()
-	s, err := Open(work)
+	s, err := Open(work, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,5 +124,42 @@ func TestChangedFileStaysDamaged(t *testing.T) {
 		if all := s.list(); s.Has(hashes[0]) || len(all) != 1 || !all[0].Damaged {
 			t.Errorf("the store lists %+v, want one damaged result", all)
 		}
+	}
+}
+
+func TestLossIsNoticedAndLogged(t *testing.T) {
+	for name, c := range map[string]struct {
+		harm  func(path string) error
+		cause string
+		bytes int64
+	}{
+		"purged":     {os.Remove, "no such file", 0},
+		"unreadable": {func(path string) error { return os.Chmod(path, 0) }, "permission denied", 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name == "unreadable" && os.Geteuid() == 0 {
+				t.Skip("root reads every file")
+			}
+			var log strings.Builder
+			work, ref := t.TempDir(), refOf("cube")
+			s := mustOpen(t, work)
+			s.logger = slog.New(slog.NewTextHandler(&log, nil))
+			hashes, err := s.Keep(t.Context(), ref, []File{output(t, work, "a", "right")}, Room{100, 60})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := c.harm(filepath.Join(s.folderOf(ref), hashes[0])); err != nil {
+				t.Fatal(err)
+			}
+
+			s.recheck(ref)
+			if all, lost, bytes := s.Usage(); all != 1 || lost != 1 || bytes != c.bytes {
+				t.Errorf("%d results, %d lost, %d bytes; want one lost result of %d bytes", all, lost, bytes, c.bytes)
+			}
+			err = s.remove(ref)
+			if text := log.String(); err != nil || !strings.Contains(text, c.cause) || !strings.Contains(text, "deleted") {
+				t.Errorf("%v; want %q and the deletion in the log:\n%s", err, c.cause, text)
+			}
+		})
 	}
 }

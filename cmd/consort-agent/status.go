@@ -14,6 +14,7 @@ import (
 
 	"consort/agent"
 	"consort/agent/status"
+	"consort/shared/config"
 )
 
 func statusCommand() *cobra.Command {
@@ -72,6 +73,10 @@ func printStatus(out io.Writer, s *status.Status) error {
 		s.BatchSystem)
 	for _, r := range s.BlockedRules {
 		fmt.Fprintf(out, "rule %-8d no jobs, %s\n", r.Rule, safeLine(r.Problem))
+	}
+	if s.StayingResults > 0 {
+		fmt.Fprintf(out, "results       %d stay here and take %s; %d of them are lost\n",
+			s.StayingResults, config.Size(s.StayingBytes).Text(), s.LostResults)
 	}
 	if s.Unprotected != "" {
 		fmt.Fprintf(out, "protection    none: jobs can %s; run consort-agent doctor\n", safeLine(s.Unprotected))
