@@ -473,6 +473,8 @@ func TestModel(t *testing.T) {
 		m := &model{jobs: map[string]*modelJob{}}
 		nodes, portals := newNodesModel(), newPortalsModel()
 		operations, entries := newOperationsModel(rt, w, portals)
+		data, furnishing := newDataModel(rt, w, portals)
+		entries = append(entries, furnishing)
 		if m.chains = rapid.Bool().Draw(rt, "chains"); m.chains {
 			nodes.level = command.LevelSweeps
 			entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
@@ -492,6 +494,9 @@ func TestModel(t *testing.T) {
 			}
 			if rapid.IntRange(0, 2).Draw(rt, "about operations") == 0 {
 				entries = append(entries, operations.step(rt, w))
+			}
+			if rapid.Bool().Draw(rt, "about data") {
+				entries = append(entries, data.step(rt, w))
 			}
 			body := drawCommand(rt, m)
 			before := hashRecords(rt, w.s)

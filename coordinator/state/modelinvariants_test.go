@@ -32,6 +32,16 @@ func checkStore(t *rapid.T, s *Store) {
 		if a, b := describe(s.active), describe(fresh); a != b {
 			t.Fatalf("memory is\n%s\nrebuilt it is\n%s", a, b)
 		}
+		ofUploads, err := inputsOfUploads(v)
+		if err != nil {
+			return err
+		}
+		for owner, sizes := range ofUploads {
+			for k, bytes := range sizes {
+				owned[k]++
+				usage[owner] = [3]int64{0, usage[owner][1] + bytes, 0}
+			}
+		}
 		return v.forEach(nil, nil, func(item *badger.Item) (bool, error) {
 			k := item.KeyCopy(nil)
 			value, err := item.ValueCopy(nil)
