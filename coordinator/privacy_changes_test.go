@@ -3,6 +3,7 @@ package coordinator_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -113,13 +114,12 @@ var changes = map[route][]string{
 	{"DELETE", "/api/v1/credentials/:name"}: {""},
 	{"POST", "/account/credentials"}:        {"do=change&name=eso&site=paris", "do=remove&name=eso"},
 
-	// Package resumable tries the uploads of another user, which need the headers of tus.
 	{"OPTIONS", "/api/v1/uploads"}:    {""},
 	{"POST", "/api/v1/uploads"}:       {""},
 	{"POST", "/api/v1/uploads/:id"}:   {"stolen"},
 	{"PATCH", "/api/v1/uploads/:id"}:  {"stolen"},
 	{"DELETE", "/api/v1/uploads/:id"}: {""},
-	{"POST", "/account/uploads"}:      {"upload=JOB"},
+	{"POST", "/account/uploads"}:      {"upload=UPLOAD"},
 
 	{"POST", "/sweeps/:name/retry"}:  {""},
 	{"POST", "/sweeps/:name/abort"}:  {""},
@@ -210,13 +210,18 @@ func changesAsInOpus(method, path string) []string {
 func (w *privacy) tryChange(t *testing.T, r route, o, asker *owner, bodies []string) {
 	for _, path := range w.paths(r, o) {
 		for _, body := range bodies {
-			body = strings.NewReplacer("JOB", o.jobs[0], "MARK", o.mark(), "NAME", o.name, "TOKEN", o.values["token"][0]).Replace(body)
+			body = strings.NewReplacer("JOB", o.jobs[0], "MARK", o.mark(), "NAME", o.name, "TOKEN", o.values["token"][0],
+				"UPLOAD", o.values["upload"][0]).Replace(body)
 			kind := "application/x-www-form-urlencoded"
 			if strings.HasPrefix(body, "{") {
 				kind = "application/json"
 			}
+			if r.path == "/api/v1/uploads/:id" {
+				kind = userapi.PieceType
+			}
 			a := w.Do(coordtest.Request{
 				Method: r.method, Path: path, Token: asker.token, Type: kind, Body: strings.NewReader(body),
+				Header: tusHeader(),
 			})
 			if found := o.find(path+"?"+body, a); found != "" {
 				t.Errorf("%s: %s %s %q: status %d: …%s…", asker.name, r.method, path, body, a.Status, found)
@@ -239,6 +244,10 @@ func (w *privacy) snapshot() string {
 		for _, id := range o.jobs {
 			read("/jobs/" + id)
 		}
+		upload := w.Do(coordtest.Request{
+			Method: http.MethodHead, Path: "/api/v1/uploads/" + o.values["upload"][0], Token: o.token, Header: tusHeader(),
+		})
+		fmt.Fprintln(&all, "upload:", upload.Status, upload.Header.Get("Upload-Offset"))
 		// The leader may repeat the last step of the abort, which gives the sweep a version and changes nothing else.
 		var sweep userapi.Sweep
 		w.JSON(coordtest.Operator, "/sweeps/"+o.values["sweep"][0], &sweep)

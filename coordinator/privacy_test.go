@@ -8,6 +8,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/url"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -63,8 +64,26 @@ func newPrivacy(t *testing.T) *privacy {
 		w.create(o, "")
 		w.collect(o)
 		w.addSweep(o)
+		w.beginUpload(o)
 	}
 	return w
+}
+
+// tusHeader has what the requests about an unfinished upload need. Other routes ignore it.
+func tusHeader() http.Header {
+	return http.Header{"Tus-Resumable": {"1.0.0"}, "Upload-Length": {"100"}, "Upload-Offset": {"0"}}
+}
+
+// beginUpload gives a user an upload of which no byte has arrived.
+func (w *privacy) beginUpload(o *owner) {
+	w.T.Helper()
+	if o.token != "" {
+		a := w.Want(http.StatusCreated, w.Do(coordtest.Request{
+			Method: http.MethodPost, Path: "/api/v1/uploads", Token: o.token, Header: tusHeader(),
+		}))
+		o.values["upload"] = []string{path.Base(a.Header.Get("Location"))}
+		o.secrets = append(o.secrets, o.values["upload"]...)
+	}
 }
 
 // addSweep gives an owner a sweep that has ended.
@@ -236,7 +255,7 @@ func (w *privacy) collect(o *owner) {
 		"node": {"none"}, "key": {"wrong"},
 		"result": {"answer", "files", "side"}, "stream": {"stdout", "stderr"}, "sha256": hashes[:3], "*": {o.text("member")},
 		"name": {o.privateCode(), o.name, "text", "password", "data", "paris"}, "platform": {"linux-amd64"}, "hash": {"0"},
-		"site": {"paris"}, "sweep": {"none"}, "file": {"none"}, "entity": {o.jobs[0] + ".answer.1"},
+		"site": {"paris"}, "sweep": {"none"}, "file": {"none"}, "upload": {"none"}, "entity": {o.jobs[0] + ".answer.1"},
 		"kind": {"job", "entity", "data", "agent", "jdl"}, "table": {"activity", "entity", "used", "agent"},
 	}
 	w.findTokens(o)
@@ -280,6 +299,9 @@ func (w *privacy) paths(r route, o *owner) []string {
 		if name, found := strings.CutPrefix(segment, ":"); found || segment == "*" {
 			if name == "name" && strings.Contains(r.path, "/sweeps/") {
 				name = "sweep"
+			}
+			if name == "id" && strings.Contains(r.path, "/uploads/") {
+				name = "upload"
 			}
 			if choices = o.values[name]; segment == "*" {
 				choices = o.values["*"]
