@@ -414,3 +414,18 @@ func TestTuspy(t *testing.T) {
 	}
 	u.wantInput(u.draft(201, string(out)).ID, string(data))
 }
+
+// TestUploadEndsWithItsJob: the record has the name of the file, which is a value of the deleted job.
+func TestUploadEndsWithItsJob(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		u := alice(t, coordtest.New(t, coordtest.InMemory, func(c *coordinator.Config) { c.FileGrace = time.Minute }))
+		ofDeleted, ofOther := u.begin(1), u.begin(1)
+		u.patch(204, ofDeleted, 0, "a")
+		u.patch(204, ofOther, 0, "b")
+		u.draft(201, reference(ofOther))
+		u.want(204, "DELETE", "/api/v1/jobs/"+u.draft(201, reference(ofDeleted)).ID, "")
+		time.Sleep(5 * time.Minute)
+		u.want(404, "DELETE", ofDeleted, "")
+		u.wantOffset(ofOther, 1)
+	})
+}
