@@ -53,6 +53,7 @@ type Files interface {
 	Open(sha256 string) (*content.Reader, error)
 	Stat(sha256 string) (content.File, error)
 	MakeSafe(ctx context.Context, files []content.File) error
+	CheckRoom(size int64) error
 }
 
 // Uploads are the files that sites push before they are sealed.

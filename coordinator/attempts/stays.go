@@ -1,6 +1,7 @@
 package attempts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func (s *Service) Stays(ctx context.Context, site string, r siteapi.StaysRequest
 		if err := s.read(ctx, func(v *state.View) error { return c.compare(v, site) }); err != nil {
 			return nil, err
 		}
-		if err := ChangeStays(ctx, s.cfg.Log, c.changes); err != nil {
+		if err := errors.Join(ChangeStays(ctx, s.cfg.Log, c.changes), s.WantStays(ctx, c.needed)); err != nil {
 			return nil, err
 		}
 		if a := &c.answer; len(a.Send)+len(a.Remove)+len(a.Check) > 0 || s.cfg.Hub.Closed() {
@@ -58,20 +59,52 @@ func ChangeStays(ctx context.Context, log command.Log, changes []*command.Change
 	return g.Wait()
 }
 
-// WantStays has results sent by their sites.
+// WantStays has results sent by their sites. It leaves out those that the disk has no room for, and logs that.
 func (s *Service) WantStays(ctx context.Context, results []state.Staying) error {
-	return ChangeStays(ctx, s.cfg.Log, Wishes(results))
+	changes, noRoom := Wishes(s.cfg.State, s.cfg.Files, results)
+	if noRoom != nil {
+		s.cfg.Logger.Warn("a job needs a result that cannot be sent; will try again", "error", noRoom)
+	}
+	return ChangeStays(ctx, s.cfg.Log, changes)
 }
 
-// Wishes returns the changes that make sites send results, without those that are on their way.
-func Wishes(results []state.Staying) (changes []*command.ChangeStay) {
+// Viewer reads the state.
+type Viewer interface {
+	View(func(*state.View) error) error
+}
+
+// Disk is where a node receives files.
+type Disk interface{ CheckRoom(size int64) error }
+
+// Wishes returns the changes that make sites send results, without those that are on their way. It leaves out those
+// that would fill the disk, because that stops the jobs of all users. noRoom is about the first of them.
+func Wishes(st Viewer, disk Disk, results []state.Staying) (changes []*command.ChangeStay, noRoom error) {
+	var bytes int64
 	seen := map[[2]string]bool{}
 	for _, r := range results {
-		if key := [2]string{r.Job, r.Output}; !r.Wanted && !seen[key] {
-			changes, seen[key] = append(changes, r.Command(command.ChangeStay_WANT)), true
+		key := [2]string{r.Job, r.Output}
+		if r.Wanted || seen[key] {
+			continue
 		}
+		seen[key] = true
+		if err := disk.CheckRoom(bytes + r.Size); err == nil {
+			bytes += r.Size
+		} else if !isRevoked(st, r.Site) { // then the wish marks it as lost
+			noRoom = cmp.Or(noRoom, fmt.Errorf("result %s of job %s stays at the site %s: %w", r.Output, r.Job, r.Site, err))
+			continue
+		}
+		changes = append(changes, r.Command(command.ChangeStay_WANT))
 	}
-	return changes
+	return changes, noRoom
+}
+
+func isRevoked(st Viewer, name string) (revoked bool) {
+	err := st.View(func(v *state.View) error {
+		site, err := v.Site(name)
+		revoked = site.GetRevokedUs() > 0
+		return err
+	})
+	return err == nil && revoked
 }
 
 // hasStays reports whether the state has results that stay at a site.
@@ -91,13 +124,17 @@ type stayComparison struct {
 	nowUs   int64
 	isOld   bool // the request has waited, so it does not prove what the site has now
 
+	awaited map[string]map[string]bool // see state.View.AwaitedResults; by job or sweep
+
 	answer  siteapi.StaysResponse
+	needed  []state.Staying       // results whose time is over, and that jobs still need
 	changes []*command.ChangeStay // they must be in the log before the site gets the answer
 }
 
 func newStayComparison(r *siteapi.StaysRequest, now time.Time) *stayComparison {
 	c := &stayComparison{
 		listed: map[siteapi.StayRef]*siteapi.StayInfo{}, missing: map[siteapi.StayRef]bool{}, nowUs: now.UnixMicro(),
+		awaited: map[string]map[string]bool{},
 	}
 	for i, info := range r.Stays {
 		c.listed[info.StayRef] = &r.Stays[i]
@@ -122,13 +159,19 @@ func (c *stayComparison) compare(v *state.View, site string) error {
 		if err := errors.Join(jobErr, err); err != nil {
 			return err
 		}
-		for _, o := range results.Outputs {
+		for i, o := range results.Outputs {
 			if o.Stay == nil || o.Stay.Removed {
 				continue
 			}
 			ref := siteapi.StayRef{Job: id, Epoch: results.Epoch, Output: o.Id}
 			isDiscarded := j.Deleted || uws.Phase(j.Phase) == uws.Archived
-			if err := c.compareOne(v, ref, state.Staying{Job: id, Output: o.Id, Stay: o.Stay}, isDiscarded); err != nil {
+			isAwaited := false
+			if !isDiscarded && o.Stay.UntilUs <= c.nowUs {
+				if isAwaited, err = c.isAwaited(v, j, o.Id, i == 0); err != nil {
+					return err
+				}
+			}
+			if err := c.compareOne(v, ref, state.StayingOf(id, o), isDiscarded, isAwaited); err != nil {
 				return err
 			}
 			delete(c.listed, ref)
@@ -142,8 +185,29 @@ func (c *stayComparison) compare(v *state.View, site string) error {
 	return nil
 }
 
+// isAwaited reports whether a job will use a result of j, but still waits for its other inputs or the other rows.
+func (c *stayComparison) isAwaited(v *state.View, j *state.Job, output string, isFirst bool) (_ bool, err error) {
+	sources := []string{j.Id}
+	if j.Sweep != "" && j.ReplacedBy == "" {
+		sources = append(sources, j.Sweep)
+	}
+	for _, source := range sources {
+		if c.awaited[source] == nil {
+			if c.awaited[source], err = v.AwaitedResults(source); err != nil {
+				return false, err
+			}
+		}
+		if names := c.awaited[source]; names[output] || isFirst && names["result"] {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // compareOne decides about one result. isDiscarded means that its own job does not need it any more.
-func (c *stayComparison) compareOne(v *state.View, ref siteapi.StayRef, s state.Staying, isDiscarded bool) (err error) {
+func (c *stayComparison) compareOne(
+	v *state.View, ref siteapi.StayRef, s state.Staying, isDiscarded, isAwaited bool,
+) (err error) {
 	info := c.listed[ref]
 	isWhole := info != nil && !info.Damaged
 	hasExpired := s.UntilUs <= c.nowUs && (info == nil || info.Due) // by both clocks
@@ -155,7 +219,7 @@ func (c *stayComparison) compareOne(v *state.View, ref siteapi.StayRef, s state.
 			return err
 		}
 	}
-	isToBeSent := !s.Sent && !s.Lost && (isNeeded || s.Wanted && !isDiscarded)
+	isToBeSent := !s.Sent && !s.Lost && (isNeeded || isAwaited || s.Wanted && !isDiscarded)
 
 	change := func(to command.ChangeStay_Change) {
 		if c.isOld && (to == command.ChangeStay_LOSE || to == command.ChangeStay_FIND) {
@@ -180,7 +244,7 @@ func (c *stayComparison) compareOne(v *state.View, ref siteapi.StayRef, s state.
 	case s.Wanted && !info.Sending:
 		c.answer.Send = append(c.answer.Send, siteapi.SendStay{StayRef: ref, Upload: s.Upload})
 	case !s.Wanted && hasExpired: // a job still needs it
-		change(command.ChangeStay_WANT)
+		c.needed = append(c.needed, s)
 	}
 	return nil
 }

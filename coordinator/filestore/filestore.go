@@ -157,6 +157,9 @@ func (s *Service) Verify(ctx context.Context, sum string) error {
 // LowSpace is that of this node's disk.
 func (s *Service) LowSpace() (soft, hard bool, err error) { return s.disk.LowSpace() }
 
+// CheckRoom fails with content.ErrDiskLow if this node's disk has no room for so many more bytes.
+func (s *Service) CheckRoom(size int64) error { return s.disk.CheckRoom(size) }
+
 // Hold is that of this node's disk.
 func (s *Service) Hold(sum string) (release func()) { return s.disk.Hold(sum) }
 

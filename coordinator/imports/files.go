@@ -43,7 +43,7 @@ func (s *Service) MissingFiles(ctx context.Context, p auth.Principal, sums []str
 			if err != nil && !errors.Is(err, state.ErrNotFound) {
 				return err
 			}
-			if record.GetRefs() == 0 {
+			if record.GetRefs() == 0 || record.GetAtSite() {
 				missing = append(missing, sum)
 			}
 		}

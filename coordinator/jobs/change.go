@@ -169,6 +169,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err := s.holdFolders(ctx, p, checked.folders); err != nil {
 		return nil, err
 	}
+	if err := s.holdUploadedAgain(ctx, p, r.Uploads); err != nil {
+		return nil, err
+	}
 	body := &command.UpdateJob{Id: id, ReadVersion: j.Version, SetInputs: checked.namedInputs(r)}
 	if len(checked.parameters) > 0 {
 		set, err := s.encryptSecrets(ctx, checked.parameters)

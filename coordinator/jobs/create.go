@@ -112,6 +112,9 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 		return nil, fmt.Errorf("create a job: %w", content.ErrDiskLow)
 	}
 	body, doubts, err := s.prepare(ctx, p, r)
+	if err == nil {
+		err = s.holdUploadedAgain(ctx, p, r.Uploads)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -43,6 +43,7 @@ type Files interface {
 	Stat(sha256 string) (content.File, error)
 	Hold(sha256 string) (release func())
 	LowSpace() (soft, hard bool, err error)
+	CheckRoom(size int64) error
 }
 
 // Notices informs owners when their jobs are done.

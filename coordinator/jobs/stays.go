@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"consort/coordinator/attempts"
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/filelist"
 	"consort/shared/uws"
 )
 
@@ -51,7 +53,7 @@ func (e *StayError) Unwrap() error {
 func Unsent(job string, outputs ...*command.Output) (unsent []state.Staying) {
 	for _, o := range outputs {
 		if o.GetStay().IsUnsent() {
-			unsent = append(unsent, state.Staying{Job: job, Output: o.Id, Stay: o.Stay})
+			unsent = append(unsent, state.StayingOf(job, o))
 		}
 	}
 	return unsent
@@ -78,7 +80,7 @@ func (s *Service) FetchInput(ctx context.Context, j *Job, in *command.Input) err
 }
 
 // Fetch has results sent by their sites, and waits a short time for them. It fails with a StayError if one has not
-// arrived by then. The caller has checked that its user may read them.
+// arrived by then, and with content.ErrDiskLow if they do not fit. The caller has checked that its user may read them.
 func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 	if len(results) == 0 {
 		return nil
@@ -105,7 +107,9 @@ func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 		if gone := (state.Whereabouts{Unsent: results}).Gone(); gone != nil {
 			return &StayError{*gone}
 		}
-		if wishes := attempts.Wishes(results); len(wishes) > 0 {
+		if wishes, noRoom := attempts.Wishes(s.cfg.State, s.cfg.Files, results); noRoom != nil {
+			return noRoom
+		} else if len(wishes) > 0 {
 			if err := attempts.ChangeStays(ctx, s.cfg.Log, wishes); err != nil {
 				return err
 			}
@@ -165,6 +169,31 @@ func firstUnsent(unsent []state.Staying, err error) error {
 		return &StayError{unsent[0]}
 	}
 	return err
+}
+
+// holdUploadedAgain holds the uploaded folders again that equal a result at a site. If a job uses that result, its list
+// holds the files already, but as files that need neither copies nor a backup.
+func (s *Service) holdUploadedAgain(ctx context.Context, p auth.Principal, uploads []Upload) error {
+	for _, u := range uploads {
+		atSite := false
+		err := s.cfg.State.View(func(v *state.View) error {
+			atSite = slices.ContainsFunc(u.Folder, func(e filelist.Entry) bool {
+				if e.SHA256 == "" {
+					return false
+				}
+				record, _ := v.Content(e.SHA256) // holdFolders has made it
+				return record.GetAtSite()
+			})
+			return nil
+		})
+		if err == nil && atSite {
+			err = s.holdFolder(ctx, p, u.Folder)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // markStayed marks the files of a folder that only a site has.

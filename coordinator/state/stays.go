@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -20,8 +21,12 @@ import (
 // Staying is a result that has stayed at its site.
 type Staying struct {
 	Job, Output string
+	Size        int64 // bytes
 	*command.Stay
 }
+
+// StayingOf returns the state of a result of a job.
+func StayingOf(job string, o *command.Output) Staying { return Staying{job, o.Id, o.Size, o.Stay} }
 
 // Command returns the command for a change of the result.
 func (s Staying) Command(change command.ChangeStay_Change) *command.ChangeStay {
@@ -46,7 +51,8 @@ func (r *Results) Output(id string) *command.Output {
 // Staying returns the present state of a result that has stayed at its site. Without a record, it is lost.
 func (v *View) Staying(job, output string) (Staying, error) {
 	results, err := v.Results(job)
-	s := Staying{job, output, results.Output(output).GetStay()}
+	o := results.Output(output)
+	s := Staying{job, output, o.GetSize(), o.GetStay()}
 	if s.Stay == nil {
 		s.Stay = &command.Stay{Lost: true}
 	}
@@ -64,7 +70,7 @@ func (v *View) WantedStay(job string, upload uint64) (Staying, error) {
 	}
 	for _, o := range results.Outputs {
 		if o.Stay.GetWanted() && o.Stay.Upload == upload {
-			return Staying{job, o.Id, o.Stay}, nil
+			return StayingOf(job, o), nil
 		}
 	}
 	return Staying{}, ErrNotFound
@@ -96,6 +102,24 @@ func (v *View) UsersOfResult(job, output string) (unended, leased bool, err erro
 		return !leased, err
 	})
 	return unended, leased, err
+}
+
+// AwaitedResults returns the names of the results of a job or sweep that drafts and waiting jobs will get from it.
+func (v *View) AwaitedResults(source string) (map[string]bool, error) {
+	names := map[string]bool{}
+	for _, id := range v.followers([]string{source}, followerPast) {
+		spec, err := v.Spec(id)
+		if err != nil {
+			return nil, err
+		}
+		for _, in := range spec.Inputs {
+			if in.Awaits() == source {
+				name, _, _ := strings.Cut(cmp.Or(in.Gathering.GetResult(), in.FromResult), "/")
+				names[name] = true
+			}
+		}
+	}
+	return names, nil
 }
 
 // Whereabouts says where the inputs of a job are that the coordinators do not have.

@@ -61,7 +61,7 @@ func hasFile(v *state.View, sweep, owner string, f content.File) (isHeld, isOwne
 		return false, false, fmt.Errorf("%w: %.80q is not a SHA-256", command.ErrInvalid, f.SHA256)
 	}
 	stored, err := v.Content(f.SHA256)
-	if errors.Is(err, state.ErrNotFound) || err == nil && stored.Size != f.Size {
+	if errors.Is(err, state.ErrNotFound) || err == nil && (stored.Size != f.Size || stored.AtSite) {
 		return false, false, nil
 	}
 	if err != nil {
