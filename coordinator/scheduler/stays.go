@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,12 +17,16 @@ import (
 // homeWait is how long a job waits for the site with its inputs, if that takes no jobs at the moment.
 const homeWait = 10 * time.Minute
 
+// reviewSlice is how long one round reviews these jobs, and the pause before the review continues.
+const reviewSlice = 20 * time.Millisecond
+
 // stayingJobs are the queued jobs with inputs that the coordinators do not have.
 type stayingJobs struct {
-	all       map[string]struct{}
-	undecided map[string]stayingJob // those that have changed since the last round
-	changed   bool                  // a result has changed since the last review
-	reviewed  time.Time
+	all        map[string]struct{}
+	undecided  map[string]stayingJob // those that have changed since the last round
+	changed    bool                  // a result has changed since the last review
+	reviewed   time.Time             // when the last review began
+	unreviewed []string              // the jobs that it has not reached yet
 }
 
 type stayingJob struct {
@@ -43,19 +48,33 @@ func (s *Scheduler) setHome(j *state.ActiveJob, needs *shape.Needs, where state.
 }
 
 // reviewStays looks at these jobs again after a result has changed, and once a minute. It returns those that wait for a
-// site, and when it is due again if it could not look at a change yet. The caller holds mu.
+// site, and when it is due again if it has not finished. The caller holds mu.
 func (s *Scheduler) reviewStays(changed bool) (waiting []string, wait time.Duration) {
-	st := &s.staying
+	wait = s.staying.review(changed, func(id string) {
+		waiting = append(waiting, s.update(map[string]struct{}{id: {}})...)
+	})
+	return waiting, wait
+}
+
+// review calls look for the jobs whose turn it is. It stops after reviewSlice, because a job that gathers thousands of
+// results takes long, and all leases wait meanwhile.
+func (st *stayingJobs) review(changed bool, look func(id string)) (wait time.Duration) {
 	st.changed = len(st.all) > 0 && (st.changed || changed)
-	switch since := time.Since(st.reviewed); {
-	case st.changed && since < reviewPause:
-		return nil, reviewPause - since
-	case len(st.all) == 0 || !st.changed && since < reviewTime:
-		return nil, 0
+	since := time.Since(st.reviewed)
+	if len(st.unreviewed) == 0 && (st.changed && since >= reviewPause || since >= reviewTime) {
+		st.unreviewed, st.changed, st.reviewed = slices.Collect(maps.Keys(st.all)), false, time.Now()
 	}
-	jobs := st.all
-	st.all, st.changed, st.reviewed = map[string]struct{}{}, false, time.Now()
-	return s.update(jobs), 0
+
+	for begun := time.Now(); len(st.unreviewed) > 0; st.unreviewed = st.unreviewed[1:] {
+		if time.Since(begun) >= reviewSlice {
+			return reviewSlice
+		}
+		look(st.unreviewed[0])
+	}
+	if st.changed {
+		return max(reviewSlice, reviewPause-time.Since(st.reviewed))
+	}
+	return 0
 }
 
 // wantStays has the inputs sent of the jobs that cannot run where these are. The caller holds mu.
