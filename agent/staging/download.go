@@ -40,7 +40,7 @@ const (
 	defaultWindow  = 5 * time.Minute
 )
 
-// Downloader fetches files by their URLs. It sends no Referer, and no login but that of the Rules. The zero value is
+// Downloader fetches files by their URLs. It sends no Referer, and only the credential of the Rules. The zero value is
 // ready.
 type Downloader struct {
 	Agent   string        // User-Agent header; empty: "consort-agent"

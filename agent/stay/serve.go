@@ -24,7 +24,7 @@ const (
 	gatherTime = 200 * time.Millisecond
 )
 
-// Server does with the results of a store what the coordinators say.
+// Server lists the results of a store to the coordinators, and sends or deletes the results on their request.
 type Server struct {
 	Store  *Store
 	Client *client.Client

@@ -60,7 +60,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	results map[siteapi.StayRef]*result
-	byHash  map[string]siteapi.StayRef // of whole results; nil: it has to be made again
+	byHash  map[string]siteapi.StayRef // of undamaged results; nil: it has to be made again
 }
 
 // Open returns the store in a work folder.
@@ -202,7 +202,7 @@ func (s *Store) find(sum string) (ref siteapi.StayRef, found bool) {
 	return ref, found
 }
 
-// Has reports whether a whole result has a file. A nil Store has none.
+// Has reports whether an undamaged result has a file. A nil Store has none.
 func (s *Store) Has(sum string) bool {
 	_, found := s.find(sum)
 	return found

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// manyFailures is how many jobs of a code must fail in a row because of a site. One job can have bad luck.
+	// manyFailures is how many jobs of a code must fail in a row because of a site. A single failure can be chance.
 	manyFailures = 3
 	// forgetAfter is how long the last failure counts.
 	forgetAfter = day

@@ -51,8 +51,8 @@ var worstFirst = []string{
 	kindSiteFailing, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindDiskTrend, kindBackup,
 }
 
-// keepFor is how long the result of the checks is used again, so that pages stay quick with thousands of sites.
-const keepFor = time.Second
+// cacheTime is how long the result of the checks is cached, so that pages stay quick with thousands of sites.
+const cacheTime = time.Second
 
 const help = "/help/operators/troubleshooting#"
 
@@ -100,7 +100,7 @@ type findings struct {
 }
 
 func (s *Service) find(ctx context.Context) *findings {
-	if last := s.last.Load(); last != nil && time.Since(last.made) < keepFor {
+	if last := s.last.Load(); last != nil && time.Since(last.made) < cacheTime {
 		return last
 	}
 	f := &findings{made: time.Now()}

@@ -17,7 +17,7 @@ import (
 )
 
 // This file has the steps of an incremental backup: the state with a list of its files, the files that the receiver
-// lacks, and its word that it has saved all.
+// lacks, and the receiver's confirmation that it has saved them.
 
 // PrepareState is Prepare for a backup that only lists its files.
 func (s *Service) PrepareState(ctx context.Context, p auth.Principal) (write func(io.Writer), err error) {

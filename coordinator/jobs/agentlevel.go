@@ -25,8 +25,8 @@ func (s *Service) checkRaised(d *definition.Definition, r definition.Resources) 
 	return []definition.Problem{{Name: name, Why: why}}
 }
 
-// withFeaturesFor returns the resources of a draft that gets new values or resources, which can need another agent. resources is nil
-// if the request changes none, and so is the result if the features stay.
+// withFeaturesFor returns the resources of a draft that gets new values or resources, which can need another agent.
+// resources is nil if the request changes none. The result is resources itself if the features stay.
 func withFeaturesFor(j *Job, set []*command.Parameter, resources *command.Resources) *command.Resources {
 	given := givenValues(slices.Concat(j.Spec.Parameters, set))
 	values := j.Definition.Effective(func(name string) []string { return given[name] })

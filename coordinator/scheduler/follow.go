@@ -194,7 +194,7 @@ func (s *Scheduler) updateRun(v *state.View, j *state.ActiveJob) error {
 // largeInput is the size in bytes from which it matters that a site has an input already.
 const largeInput = 100 << 20
 
-// needsOf returns what a job needs, the SHA-256 of its large inputs, one per line, and where those are that have stayed.
+// needsOf returns what a job needs, the SHA-256 of its large inputs (one per line), and where its unsent inputs are.
 func needsOf(v *state.View, id string) (needs *shape.Needs, inputs string, where state.Whereabouts, err error) {
 	j, err := v.Job(id)
 	if err != nil {

@@ -77,8 +77,8 @@ func (s *Service) Announce(ctx context.Context, p auth.Principal, text string, u
 	return s.propose(ctx, p, a)
 }
 
-// Announcement returns the current text of the operators for all users. It is nil if there is nothing, or if the state cannot be
-// read: the page that reports such an error has no announcement.
+// Announcement returns the current text of the operators for all users. It is nil if there is none, or if the state
+// cannot be read: the page that reports such an error has no announcement.
 func (s *Service) Announcement() (a *command.Announcement) {
 	err := s.cfg.State.View(func(v *state.View) (err error) {
 		a, err = v.Announcement()

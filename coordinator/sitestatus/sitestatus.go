@@ -1,5 +1,5 @@
-// Package sitestatus finds out for a user which sites take jobs, and which code works where. The JSON API and the page /sites
-// show the same answer. It leaves out the sites and codes that the user may not use, and the jobs of others.
+// Package sitestatus finds out for a user which sites take jobs, and which code works where. The JSON API and the page
+// /sites show the same answer. It leaves out the sites and codes that the user may not use, and the jobs of others.
 package sitestatus
 
 import (

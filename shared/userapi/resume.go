@@ -167,7 +167,7 @@ func (s *sender) begin(ctx context.Context) error {
 		s.beginnings++
 		return nil
 	}
-	// An older server lacks the route. And a file that the user has already needs no space, which only its hash shows.
+	// An older server lacks the route. Over the quota, one request can still succeed if the user already has the file.
 	if s.beginnings == 0 && (IsNotFound(err) || isStatus(err, http.StatusMethodNotAllowed) ||
 		hasCode(err, "feature-level") || hasCode(err, "over-limit")) {
 		return notResumable{err}

@@ -157,7 +157,7 @@ func (a *App) submit(cmd *cobra.Command, name string, f *submitFlags) error {
 		return a.dryRun(ctx, c, &s, f.inputs)
 	}
 	var endBar func()
-	if s.Transfer, endBar, err = a.newTransfer(); err != nil {
+	if s.Transfer, endBar, err = a.uploadOptions(); err != nil {
 		return err
 	}
 	made, err := c.Submit(ctx, s)

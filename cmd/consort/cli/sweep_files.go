@@ -321,7 +321,7 @@ func (s *sweepFiles) upload(ctx context.Context, c *userapi.Client, name string)
 		return nil
 	}
 	s.app.notify("Sending %d of %d files, %s.", len(files), len(byHash), bytesText(bytes))
-	transfer, endBar, err := s.app.newTransfer()
+	transfer, endBar, err := s.app.uploadOptions()
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"consort/shared/userapi"
 )
 
-// envUploadPatience replaces the time for which an upload waits for the coordinator that has its first part.
+// envUploadPatience sets the time for which an upload waits for the coordinator that has its first part.
 const envUploadPatience = "CONSORT_UPLOAD_PATIENCE"
 
 func (a *App) uploadCommand() *cobra.Command {
@@ -43,7 +43,7 @@ func (a *App) sendUpload(ctx context.Context, c *userapi.Client, args []string) 
 		return err
 	}
 	defer file.Close()
-	transfer, endBar, err := a.newTransfer()
+	transfer, endBar, err := a.uploadOptions()
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,8 @@ func adviseResuming(err error) error {
 	return &advice{err, "Run the same command again within a week: the upload continues where it stopped."}
 }
 
-// newTransfer returns the options with which large files get a progress bar. The caller must call endBar.
-func (a *App) newTransfer() (t userapi.UploadOptions, endBar func(), err error) {
+// uploadOptions returns the options with which large files get a progress bar. The caller must call endBar.
+func (a *App) uploadOptions() (t userapi.UploadOptions, endBar func(), err error) {
 	if text := a.Getenv(envUploadPatience); text != "" {
 		patience, err := config.ParseSeconds(text)
 		if err != nil {

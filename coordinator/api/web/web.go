@@ -13,6 +13,9 @@
 //	jobpage     /jobs/<id>       one job
 //	sweeppage   /sweeps/<name>   one sweep
 //	sitepage    /sites           the sites, their downtimes and tests
+//	usagepage   /usage           core hours, budgets and footprints
+//	adminpage   /admin           what needs the attention of operators
+//	managepage  /admin/…         users, groups, sites, codes and the audit log
 //	authorpage  /publish         publishing of codes
 //
 // Each page has a Go type with all that it shows, and a template in the folder templates. Package page has the layout of

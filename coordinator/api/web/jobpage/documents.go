@@ -38,7 +38,7 @@ func (h *Handlers) getDocument(c *fiber.Ctx) error {
 	defer f.Close()
 
 	var page bytes.Buffer
-	err = withinLimits(c, func(ctx context.Context) error {
+	err = withDrawSlot(c, func(ctx context.Context) error {
 		return preview.WriteDocument(ctx, &page, previewFile(f), h.neighbours(ctx, j, pathOf(c, j)))
 	})
 	if err != nil {

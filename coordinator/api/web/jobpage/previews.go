@@ -32,8 +32,8 @@ var drawTime = 30 * time.Second
 // drawSlots is previewSlots for these. They take longer, and must not keep pages waiting.
 var drawSlots = make(chan struct{}, maxParallel)
 
-// withinLimits calls work when there is a slot for it. Its context ends after drawTime, or when the client has left.
-func withinLimits(c *fiber.Ctx, work func(context.Context) error) error {
+// withDrawSlot calls work when there is a slot for it. Its context ends after drawTime, or when the client has left.
+func withDrawSlot(c *fiber.Ctx, work func(context.Context) error) error {
 	ctx, stop := request.ClientContext(c)
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, drawTime)

@@ -66,7 +66,7 @@ func (v *jobView) addSending(r *resultView, size int64) {
 // sendAsVOTable answers with a table of text as a VOTable, and closes the file.
 func sendAsVOTable(c *fiber.Ctx, f *jobs.File) error {
 	var conversion *preview.Conversion
-	err := withinLimits(c, func(ctx context.Context) (err error) {
+	err := withDrawSlot(c, func(ctx context.Context) (err error) {
 		conversion, err = preview.NewConversion(ctx, previewFile(f))
 		return err
 	})
