@@ -61,7 +61,7 @@ func ChangeStays(ctx context.Context, log command.Log, changes []*command.Change
 
 // WantStays has results sent by their sites. It leaves out those that the disk has no room for, and logs that.
 func (s *Service) WantStays(ctx context.Context, results []state.Staying) error {
-	changes, noRoom := Wishes(s.cfg.State, s.cfg.Files, results)
+	changes, noRoom := SendRequests(s.cfg.State, s.cfg.Files, results)
 	if noRoom != nil {
 		s.cfg.Logger.Warn("a job needs a result that cannot be sent; will try again", "error", noRoom)
 	}
@@ -76,9 +76,9 @@ type Viewer interface {
 // Disk is where a node receives files.
 type Disk interface{ CheckRoom(size int64) error }
 
-// Wishes returns the changes that make sites send results, without those that are on their way. It leaves out those
+// SendRequests returns the changes that make sites send results, without those that are on their way. It leaves out those
 // that would fill the disk, because that stops the jobs of all users. noRoom is about the first of them.
-func Wishes(st Viewer, disk Disk, results []state.Staying) (changes []*command.ChangeStay, noRoom error) {
+func SendRequests(st Viewer, disk Disk, results []state.Staying) (changes []*command.ChangeStay, noRoom error) {
 	var bytes int64
 	seen := map[[2]string]bool{}
 	for _, r := range results {

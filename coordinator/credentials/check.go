@@ -50,7 +50,7 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 			return nil, invalid("prefix %d: %v", i+1, err)
 		case (prefix.Scheme == "s3") != (c.Kind == siteapi.CredentialS3):
 			return nil, invalid("prefix %d: the kind s3 is for prefixes such as s3://BUCKET/, and the others for https://", i+1)
-		case isReadable(prefix):
+		case isUnencrypted(prefix):
 			return nil, invalid("prefix %d must begin with https://, because others can read what is sent by http", i+1)
 		case !slices.Contains(c.Prefixes, prefix.String()):
 			c.Prefixes = append(c.Prefixes, prefix.String())
@@ -63,8 +63,8 @@ func newCredential(name string, r userapi.SaveCredential) (*command.Credential, 
 	return c, setServer(c, usertext.Trim(r.Endpoint), usertext.Trim(r.Region))
 }
 
-// isReadable reports whether requests to a URL cross a network without encryption.
-func isReadable(u *url.URL) bool { return u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) }
+// isUnencrypted reports whether requests to a URL cross a network without encryption.
+func isUnencrypted(u *url.URL) bool { return u.Scheme == "http" && !failover.IsLoopback(u.Hostname()) }
 
 var regionName = regexp.MustCompile(`^[A-Za-z0-9_-]{0,64}$`)
 
@@ -155,7 +155,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 
 func hasReadableEndpoint(c *command.Credential) bool {
 	u, err := url.Parse(c.Endpoint)
-	return err != nil || isReadable(u)
+	return err != nil || isUnencrypted(u)
 }
 
 // expiryOfToken returns when a JSON Web Token ends, and zero for any other secret.

@@ -107,10 +107,10 @@ func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 		if gone := (state.Whereabouts{Unsent: results}).Gone(); gone != nil {
 			return &StayError{*gone}
 		}
-		if wishes, noRoom := attempts.Wishes(s.cfg.State, s.cfg.Files, results); noRoom != nil {
+		if requests, noRoom := attempts.SendRequests(s.cfg.State, s.cfg.Files, results); noRoom != nil {
 			return noRoom
-		} else if len(wishes) > 0 {
-			if err := attempts.ChangeStays(ctx, s.cfg.Log, wishes); err != nil {
+		} else if len(requests) > 0 {
+			if err := attempts.ChangeStays(ctx, s.cfg.Log, requests); err != nil {
 				return err
 			}
 			continue
