@@ -76,8 +76,8 @@ type Viewer interface {
 // Disk is where a node receives files.
 type Disk interface{ CheckRoom(size int64) error }
 
-// SendRequests returns the changes that make sites send results, without those that are on their way. It leaves out those
-// that would fill the disk, because that stops the jobs of all users. noRoom is about the first of them.
+// SendRequests returns the changes that make sites send results, without those that are on their way. It leaves out
+// those that would fill the disk, because that stops the jobs of all users. noRoom is about the first of them.
 func SendRequests(st Viewer, disk Disk, results []state.Staying) (changes []*command.ChangeStay, noRoom error) {
 	var bytes int64
 	seen := map[[2]string]bool{}
