@@ -5,10 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"regexp"
-	"sort"
 	"strconv"
 	"strings"
 
@@ -52,51 +49,6 @@ func read(data []byte, isJSON, oldBooleans bool) (*document, *Mistake) {
 	d.value = c.convert(root, d.place, 0)
 	d.hasOldBooleans = c.hasOldBooleans
 	return d, c.mistake
-}
-
-// decodeYAML returns the only document of a text.
-func decodeYAML(text []byte) (*yaml.Node, error) {
-	root := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
-	for decoder, n := yaml.NewDecoder(bytes.NewReader(text)), 0; ; n++ {
-		var next yaml.Node
-		switch err := decoder.Decode(&next); {
-		case err == io.EOF:
-			return root, nil
-		case err != nil:
-			return nil, err
-		case n == 0:
-			root = next.Content[0]
-		default:
-			return nil, errors.New("a second document begins here; the file must have one")
-		}
-	}
-}
-
-var yamlPlace = regexp.MustCompile(`^yaml: (line \d+: )?`)
-
-// parseYAML finds the line of an error itself, because the library names the start of the enclosing block, or no line.
-// It is the first line up to which the text has the same error.
-func parseYAML(text []byte) (*yaml.Node, *Mistake) {
-	root, err := decodeYAML(text)
-	if err == nil {
-		return root, nil
-	}
-	var ends []int
-	for i, c := range text {
-		if c == '\n' {
-			ends = append(ends, i+1)
-		}
-	}
-	line := 1 + sort.Search(len(ends), func(i int) bool {
-		_, other := decodeYAML(text[:ends[i]])
-		return other != nil && other.Error() == err.Error()
-	})
-
-	why := "not valid YAML: " + clip(yamlPlace.ReplaceAllString(err.Error(), ""), 200)
-	if lines := bytes.Split(text, []byte("\n")); bytes.HasPrefix(bytes.TrimLeft(lines[line-1], " "), []byte("\t")) {
-		why += "; indent with spaces, not with tabs"
-	}
-	return nil, &Mistake{Line: line, Why: why}
 }
 
 // parseJSON returns JSON as the nodes of YAML, which have lines.
