@@ -163,6 +163,16 @@ var (
 
 // Plain returns a description as one line of text, without its headings, for places that cannot show more.
 func Plain(description string) string {
-	text := tag.ReplaceAllString(heading.ReplaceAllString(HTML(description), ""), "")
-	return strings.Join(strings.Fields(html.UnescapeString(text)), " ")
+	return textOf(heading.ReplaceAllString(HTML(description), ""))
+}
+
+// Title returns the text of a heading such as "# The *Crab*" as a notebook shows it, without pictures and HTML.
+func Title(line string) string {
+	var out strings.Builder
+	_ = goldmark.Convert([]byte(line), &out) // writing to memory cannot fail
+	return textOf(out.String())
+}
+
+func textOf(markup string) string {
+	return strings.Join(strings.Fields(html.UnescapeString(tag.ReplaceAllString(markup, ""))), " ")
 }

@@ -2,6 +2,7 @@ package starter
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/markdown"
 	"consort/shared/notebook"
 )
 
@@ -128,7 +130,7 @@ func introduction(n *notebook.Notebook, name string) (title, description string)
 	if i := slices.IndexFunc(n.Cells, func(c notebook.Cell) bool { return c.Type == "markdown" }); i >= 0 {
 		source := strings.TrimSpace(strings.ReplaceAll(string(n.Cells[i].Source), "\r\n", "\n"))
 		if m := firstHeading.FindStringSubmatch(source); m != nil {
-			return strings.Join(strings.Fields(m[1]), " "), m[2]
+			return cmp.Or(markdown.Title("# "+m[1]), name), m[2]
 		}
 	}
 	return name, ""

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"consort/shared/definition"
+	"consort/shared/notebook"
 	"consort/shared/testenv"
 )
 
@@ -119,5 +120,21 @@ func TestSecretReachesTheNotebookAndNotItsResult(t *testing.T) {
 	result, _ := os.ReadFile(filepath.Join(dir, "executed.ipynb"))
 	if text := string(result); !strings.Contains(text, "length 10") || strings.Contains(text, "opensesame") {
 		t.Errorf("want the length of the secret, and not its value, in:\n%s", text)
+	}
+}
+
+func TestTitleIsPlainText(t *testing.T) {
+	for heading, want := range map[string]string{
+		"# The **Crab** with `gammapy` ##":                     "The Crab with gammapy",
+		`## 1. [Fit](#fit) of e_min &amp; z < 2<a id="f"></a>`: "1. Fit of e_min & z < 2",
+		"# ![logo](logo.png)":                                  "fit",
+	} {
+		n := &notebook.Notebook{Cells: []notebook.Cell{{Type: "markdown"}}}
+		if err := json.Unmarshal([]byte(quote(heading)), &n.Cells[0].Source); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := introduction(n, "fit"); got != want {
+			t.Errorf("the title of %q is %q, want %q", heading, got, want)
+		}
 	}
 }
