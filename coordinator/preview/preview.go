@@ -50,17 +50,6 @@ type Preview struct {
 	Note string
 }
 
-// TableFormat is the format of a table. Parquet and Feather have the names that TOPCAT has for them.
-type TableFormat string
-
-// The formats of tables.
-const (
-	TextTable TableFormat = "text"
-	VOTable   TableFormat = "votable"
-	Parquet   TableFormat = "parquet"
-	Feather   TableFormat = "feather"
-)
-
 // Text is the beginning of a text. It is valid UTF-8, and its only control characters are tabs and line feeds.
 type Text struct {
 	Content string
@@ -119,16 +108,13 @@ func makePreview(in *input, rows int) (*Preview, error) {
 		return previewTable(in.beginning(maxCSV), rows), nil
 	case textFile:
 		p, err := previewText(in)
-		if isTable, isSpectrum := isTextTable(in); err == nil && isTable {
-			p.TableFormat, p.HasPlot = TextTable, isSpectrum
+		if err == nil {
+			p.TableFormat, p.HasPlot = findTextTable(in)
 		}
 		return p, err
 	}
-	return &Preview{TableFormat: binaryTables[string(head[:min(len(head), 4)])]}, nil
+	return previewBinary(head), nil
 }
-
-// binaryTables has the formats of tables without a preview, by their first bytes.
-var binaryTables = map[string]TableFormat{"PAR1": Parquet, "FEA1": Feather}
 
 type fileKind uint8
 
@@ -156,7 +142,7 @@ func detectKind(head []byte, f File) fileKind {
 		return imageFile
 	case format == table.VOTable:
 		return votableFile
-	case format == table.Unknown && !strings.HasPrefix(mediaType, "text/"):
+	case format == table.Unknown && (!strings.HasPrefix(mediaType, "text/") || *previewBinary(head) != Preview{}):
 		return otherFile
 	case format == table.Unknown:
 		return textFile

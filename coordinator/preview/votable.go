@@ -21,19 +21,29 @@ const MaxConverted = 256 << 20
 // Conversion turns a table of text into a VOTable, which all programs of the virtual observatory read.
 type Conversion struct {
 	file   File
+	format TableFormat
 	fields []votable.Field
 }
 
 // ErrNoTable is returned for a file that cannot be converted.
 var ErrNoTable = errors.New("the file cannot be read as a table")
 
-func readTable(f File) (*table.Reader, error) {
-	return table.NewReader(io.NewSectionReader(f, 0, f.Size), table.Options{})
+func (c *Conversion) readTable() (*table.Reader, error) {
+	file := io.NewSectionReader(c.file, 0, c.file.Size)
+	if c.format == FixedTable {
+		return table.NewFixedReader(file)
+	}
+	return table.NewReader(file, table.Options{})
 }
 
 // NewConversion reads the whole table, because each cell can change the type of its column.
 func NewConversion(ctx context.Context, f File) (*Conversion, error) {
-	r, err := readTable(f)
+	p, err := Make(ctx, f, 0)
+	if err != nil {
+		return nil, err
+	}
+	c := &Conversion{file: f, format: p.TableFormat}
+	r, err := c.readTable()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
 	}
@@ -41,7 +51,8 @@ func NewConversion(ctx context.Context, f File) (*Conversion, error) {
 	for ctx.Err() == nil {
 		row, err := r.Next()
 		if err == io.EOF {
-			return &Conversion{f, fieldsOf(r.Columns, types)}, nil
+			c.fields = fieldsOf(r.Columns, types)
+			return c, nil
 		}
 		if err != nil && (!errors.Is(err, table.ErrCells) || len(row.Cells) > len(types)) { // missing cells are empty
 			return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
@@ -85,7 +96,7 @@ func fieldsOf(columns []table.Column, types []returned.Type) (fields []votable.F
 
 // Write writes the VOTable, row by row.
 func (c *Conversion) Write(out io.Writer) error {
-	r, err := readTable(c.file)
+	r, err := c.readTable()
 	if err != nil {
 		return err
 	}
@@ -123,22 +134,4 @@ func (c *Conversion) cell(i int, column table.Column, cell string) any {
 		return text == "true"
 	}
 	return votable.Digits(text)
-}
-
-// isTextTable reports whether a text begins as a table with numbers, as catalogues and spectra in .dat and .txt do.
-func isTextTable(in *input) (isTable, isSpectrum bool) {
-	r, err := table.NewReader(in.beginning(maxText), table.Options{})
-	if err != nil || len(r.Columns) < 2 {
-		return false, false
-	}
-	t, free := newTable(r), room(maxTables)
-	ragged, err := t.fill(r, &free, 100, false)
-	numeric := 0
-	for _, c := range r.Columns {
-		if c.Numeric {
-			numeric++
-		}
-	}
-	isTable = ragged == nil && (err == nil || errors.Is(err, errLimit)) && len(t.Rows) > 1 && 2*numeric >= len(r.Columns)
-	return isTable, isTable && t.isSpectrum(r.Columns)
 }

@@ -22,6 +22,10 @@ const (
 	ECSV
 	VOTable
 	FITS
+
+	// Only NewFixedReader returns these.
+	Ruled   // rules, bars or a description give the places of the columns
+	Aligned // only blanks give them
 )
 
 // SniffBytes is the length of the beginning of a file that Detect needs. VOTables may begin with a long comment.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -55,9 +56,13 @@ func (v *jobView) addSending(r *resultView, size int64) {
 		}
 	case p.TableFormat == preview.VOTable:
 		r.Sending = offer("table.load.votable")
-	case p.TableFormat == preview.TextTable && size <= preview.MaxConverted:
-		r.Sending = offer("table.load.votable", "as", "votable")
-	case p.TableFormat == preview.Parquet || p.TableFormat == preview.Feather:
+	case p.TableFormat == preview.TextTable || p.TableFormat == preview.FixedTable:
+		if size <= preview.MaxConverted {
+			r.Sending = offer("table.load.votable", "as", "votable")
+		} else {
+			p.Note = strings.TrimSpace(p.Note + " The table is too large to be sent to TOPCAT. Download it, and open it there.")
+		}
+	case p.TableFormat != "":
 		r.Sending = offer("table.load.stil")
 		r.Sending.Format = string(p.TableFormat)
 	}

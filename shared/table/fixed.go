@@ -1,0 +1,261 @@
+package table
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var (
+	errNotFixed  = errors.New("the text has no columns of fixed width")
+	errMisplaced = errors.New("the cells are not in the places of the columns")
+)
+
+// NewFixedReader reads a text whose columns have fixed places, so that cells can be empty or have blanks. The Format of
+// the reader is Ruled or Aligned.
+func NewFixedReader(file io.Reader) (*Reader, error) {
+	in, err := Unpack(bufio.NewReader(file))
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{source: &fixedFile{lines: NewLines(in)}}
+	if err := r.NextTable(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// fixedFile reads tables as astropy, pandas, STILTS and Fortran print them, and the machine-readable tables of journals.
+type fixedFile struct {
+	lines *Lines
+	width int
+
+	separator string // "|" or a tab; "": the cells are in spans
+	spans     []span
+	isMRT     bool // the spans are declared, and need not cover a line
+}
+
+// span is the place of a column, in characters from 0.
+type span struct{ start, end int }
+
+func (*fixedFile) notes() []string { return nil }
+
+func (f *fixedFile) nextTable(r *Reader) error {
+	if f.width > 0 {
+		return io.EOF
+	}
+	var head []string
+	for size := 0; len(head) < 10*sampleLines && size < sampleBytes; {
+		line, ok := f.lines.peek(len(head))
+		if !ok {
+			break
+		}
+		head, size = append(head, line), size+len(line)
+	}
+
+	first := f.readMRT(r, head)
+	if first == 0 {
+		first = f.readHeader(r, head)
+	}
+	if f.width = len(r.Columns); f.width < 2 || f.width > maxColumns {
+		return errNotFixed
+	}
+	f.lines.skip(first)
+
+	var rows []record
+	for _, line := range head[first:] {
+		if f.isRow(line) && len(rows)*f.width < sampleBytes {
+			cells, _ := f.cut(line)
+			rows = append(rows, record{cells: cells})
+		}
+	}
+	for i := range r.Columns {
+		r.Columns[i].Numeric = isNumeric(rows, i)
+	}
+	r.Total = -1
+	return nil
+}
+
+var (
+	rule     = regexp.MustCompile(`^[-=+|: \t]*(--|==)[-=+|: \t]*$`)
+	ruleRun  = regexp.MustCompile(`[-=]+`)
+	mrtField = regexp.MustCompile(`^ {0,3}(\d{1,4})(?:- *(\d{1,4}))? +[AIFE][\d.]+ +(\S+) +(\S+) *(.*)`)
+)
+
+// readMRT reads the description of a machine-readable table, and returns the number of lines before its rows, or 0.
+func (f *fixedFile) readMRT(r *Reader, head []string) (first int) {
+	start := slices.IndexFunc(head, func(line string) bool { return strings.HasPrefix(line, "Byte-by-byte Description") })
+	if start < 0 || !strings.HasPrefix(head[0], "Title:") {
+		return 0
+	}
+	rules := 0
+	for i := start; i < len(head); i++ {
+		if strings.HasPrefix(head[i], strings.Repeat("-", 40)) {
+			rules, first = rules+1, i+1
+		} else if m := mrtField.FindStringSubmatch(head[i]); m != nil && rules == 2 {
+			from, _ := strconv.Atoi(m[1])
+			to, _ := strconv.Atoi(m[2])
+			if n := len(f.spans); n > 0 && from <= f.spans[n-1].end { // overlapping columns would multiply a line
+				r.Columns = nil
+				return i
+			}
+			f.spans = append(f.spans, span{max(from-1, 0), max(from, to)})
+			r.Columns = append(r.Columns, Column{
+				Name: m[4], Unit: strings.TrimPrefix(m[3], "---"), Description: strings.TrimSpace(m[5]),
+			})
+		}
+	}
+	r.Format, f.isMRT = Ruled, true
+	return max(first, start)
+}
+
+// findHeader returns the lines with the names and units, and the number of lines before the rows. A header is above a
+// rule, or between two rules. Without a rule, it returns no header.
+func findHeader(head []string) (header []string, first int) {
+	at := slices.IndexFunc(head[:min(len(head), sampleLines)], rule.MatchString)
+	if at < 0 {
+		return nil, 0
+	}
+	below := head[at+1 : min(at+4, len(head))]
+	if n := slices.IndexFunc(below, rule.MatchString); n > 0 && !hasNumber(below[0]) {
+		return below[:n], at + n + 2
+	}
+	top := at
+	for top > 0 && strings.TrimSpace(head[top-1]) != "" && !isComment(head[top-1]) {
+		top--
+	}
+	if top == at || at-top > 3 || hasNumber(head[top]) { // the rule is not that of a header
+		return nil, 0
+	}
+	return head[top:at], at + 1
+}
+
+func hasNumber(line string) bool {
+	return slices.ContainsFunc(strings.Fields(strings.ReplaceAll(line, "|", " ")), isNumber)
+}
+
+// readHeader sets the columns, and returns the number of lines before the rows.
+func (f *fixedFile) readHeader(r *Reader, head []string) int {
+	header, first := findHeader(head)
+	if r.Format = Aligned; header != nil && len(ruleRun.FindAllString(head[first-1], 2)) > 1 {
+		r.Format = Ruled
+	}
+	rows := slices.DeleteFunc(slices.Clone(head[first:]), func(line string) bool { return !f.isRow(line) })
+	if len(rows) == 0 {
+		return 0
+	}
+	if header == nil && !hasNumber(rows[0]) {
+		header, first = rows[:1], slices.Index(head, rows[0])+1
+	}
+
+	switch top := slices.Concat(header, rows)[0]; {
+	case strings.Contains(top, "|"):
+		if f.separator = "|"; strings.HasPrefix(strings.TrimSpace(top), "|") {
+			r.Format = Ruled
+		}
+	case strings.Contains(top, "\t"):
+		f.separator = "\t"
+	case r.Format == Ruled:
+		f.spans = filledSpans(head[first-1 : first])
+	default:
+		f.spans = filledSpans(slices.Concat(header, rows))
+	}
+
+	if header == nil {
+		cells, _ := f.cut(rows[0])
+		r.Columns = make([]Column, len(cells))
+		if at := slices.Index(head, rows[0]); at > 0 && isComment(head[at-1]) {
+			if named, _ := commentedColumns(head[at-1:at], blanks, len(cells)); named != nil {
+				r.Columns = named
+			}
+		}
+		return first
+	}
+	names, _ := f.cut(header[0])
+	r.Columns = namedColumns(names)
+	if len(header) > 1 {
+		units, _ := f.cut(header[1])
+		for i := range min(len(units), len(names)) {
+			r.Columns[i].Unit = units[i]
+		}
+	}
+	return first
+}
+
+// filledSpans returns the places between those at which all lines have blanks.
+func filledSpans(lines []string) (spans []span) {
+	var filled []bool
+	for _, line := range lines {
+		for i, c := range []rune(line) {
+			if i == len(filled) {
+				filled = append(filled, false)
+			}
+			filled[i] = filled[i] || c != ' '
+		}
+	}
+	for i, is := range filled {
+		if is && (i == 0 || !filled[i-1]) {
+			spans = append(spans, span{start: i})
+		}
+		if is {
+			spans[len(spans)-1].end = i + 1
+		}
+	}
+	return spans
+}
+
+// isRow reports whether a line is neither empty, nor a comment, nor a rule, nor the end of a table of Starlink. Two
+// hyphens are no rule here, because astropy prints them for a missing value.
+func (f *fixedFile) isRow(line string) bool {
+	isRule := (strings.Contains(line, "---") || strings.Contains(line, "==")) && rule.MatchString(line)
+	return strings.TrimSpace(line) != "" && (f.isMRT || !isComment(line) && !isRule && line != "[EOD]")
+}
+
+// cut returns the cells of a line. It is false if it cannot tell to which column a part of the line belongs.
+func (f *fixedFile) cut(line string) (cells []string, ok bool) {
+	if f.separator != "" {
+		if trimmed := strings.TrimSpace(line); f.separator == "|" && strings.HasPrefix(trimmed, "|") {
+			line = strings.TrimSuffix(trimmed[1:], "|")
+		}
+		for cell := range strings.SplitSeq(line, f.separator) {
+			cells = append(cells, strings.TrimSpace(cell))
+		}
+		return cells, true
+	}
+
+	text, fits, end := []rune(line), true, 0
+	part := func(from, to int) string {
+		return strings.TrimSpace(string(text[min(from, to, len(text)):min(to, len(text))]))
+	}
+	for _, s := range f.spans {
+		cells = append(cells, part(s.start, s.end))
+		fits, end = fits && part(end, s.start) == "", s.end
+	}
+	if f.isMRT || fits && part(end, len(text)) == "" {
+		return cells, true
+	}
+	words := strings.Fields(line) // a value that is too wide shifts those after it
+	return words, len(words) == len(f.spans)
+}
+
+func (f *fixedFile) next() ([]string, int64, error) {
+	for {
+		number := f.lines.used + 1
+		line, err := f.lines.Next()
+		if err != nil {
+			return nil, number, err
+		}
+		if !f.isRow(line) {
+			continue
+		}
+		cells, ok := f.cut(line)
+		if !ok {
+			return nil, number, errMisplaced
+		}
+		return cells, number, nil
+	}
+}
