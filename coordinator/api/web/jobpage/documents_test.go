@@ -5,6 +5,7 @@ import (
 	"image"
 	"image/png"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -59,6 +60,40 @@ func TestTableOfTextForTOPCAT(t *testing.T) {
 	coordtest.CheckHas(t, w.alice.Open(200, job+"/plot?result=answer"), "<svg", ">flux<")
 	link := strings.TrimPrefix(w.alice.Open(200, job+"/link?as=votable&result=answer"), w.URL)
 	coordtest.CheckHas(t, coordtest.NewBrowser(t, w.Node).Open(200, link), `name="flux" datatype="double"`, "<TD>3.5</TD>")
+}
+
+func TestOtherTablesForTOPCAT(t *testing.T) {
+	w := newJobWorld(t)
+	for content, want := range map[string]string{
+		"|   a|     b|\n| int|double|\n    1    2.5\n": `data-format="ipac"`,
+		"name   z\n---- ---\nM 31 0.0\n":               "/link?as=votable&amp;result=side",
+		"\x89HDF\r\n\x1a\n\x00":                        "TOPCAT does not read HDF5",
+	} {
+		job, a := w.start("trial")
+		a.Commit(siteapi.Facts{}, coordtest.MainOutput("42"),
+			coordtest.Output{Output: "side", Path: "side.txt", ContentType: "application/octet-stream", Data: []byte(content)})
+		coordtest.CheckHas(t, w.alice.Open(200, job), want)
+	}
+}
+
+func TestGalleryCountsAsPeopleDo(t *testing.T) {
+	outputs := []coordtest.Output{coordtest.MainOutput("42")}
+	for _, n := range strings.Fields("1 10 11 12 2 3 4 5 6 7 8 9") {
+		outputs = append(outputs, coordtest.Output{
+			Output: "files", Path: "out/fig" + n + ".gif", Data: []byte("GIF89a\x01\x00\x01\x00\x00\x00\x00;"),
+		})
+	}
+	w := newJobWorld(t)
+	job, a := w.start("trial")
+	a.Commit(siteapi.Facts{}, outputs...)
+
+	var got []string
+	for _, m := range regexp.MustCompile(`loading="lazy">fig(\d+)`).FindAllStringSubmatch(w.alice.Open(200, job), -1) {
+		got = append(got, m[1])
+	}
+	if want := "1 2 3 4 5 6 7 8 9 10"; strings.Join(got, " ") != want {
+		t.Errorf("the gallery has the figures %v, want %s", got, want)
+	}
 }
 
 func TestDrawingHasATimeLimit(t *testing.T) {

@@ -67,8 +67,7 @@ func galleryImage(p *filePreview, m *command.File) string {
 
 // addIndex shows a collection that is a report: it has an index.html in the folder that contains all its files.
 func (v *jobView) addIndex(ctx context.Context, until time.Time, d *jobData, o *command.Output, r *resultView) {
-	const mostFiles = 10_000 // the whole list is read
-	if o.Files > mostFiles || time.Now().After(until) {
+	if o.Files > maxListed || time.Now().After(until) {
 		return
 	}
 	var index *command.File

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -18,6 +19,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/preview"
+	"consort/shared/sweep"
 	"consort/shared/uws"
 )
 
@@ -27,6 +29,7 @@ const (
 	manyRows    = 200
 	fewMembers  = 10
 	manyMembers = 1000
+	maxListed   = 10_000 // files of a collection whose whole list is read
 	fewHDUs     = 4
 )
 
@@ -231,16 +234,22 @@ func (v *jobView) addMembers(
 // errEnough stops the reading of a collection.
 var errEnough = errors.New("enough files")
 
-// firstMembers returns at most n members of a collection, without reading its whole list.
+// firstMembers returns the first n members of a collection, with fig2 before fig10. Of a long list it reads only n.
 func firstMembers(
 	ctx context.Context, service *jobs.Service, j *jobs.Job, o *command.Output, n int,
 ) ([]*command.File, error) {
+	compare := func(a, b *command.File) int {
+		return slices.CompareFunc(strings.Split(a.Path, "/"), strings.Split(b.Path, "/"), sweep.CompareNames)
+	}
 	var members []*command.File
 	err := service.Members(ctx, j, o, func(f *command.File) error {
-		if len(members) == n {
+		if len(members) == n && o.Files > maxListed {
 			return errEnough
 		}
-		members = append(members, f)
+		if len(members) < n || compare(f, members[n-1]) < 0 {
+			at, _ := slices.BinarySearchFunc(members, f, compare)
+			members = slices.Insert(members, at, f)[:min(len(members)+1, n)]
+		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
