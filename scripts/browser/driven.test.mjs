@@ -47,11 +47,35 @@ play("a user edits the example, corrects a mistake, and reads the report", async
   assert.equal(await text.inputValue(), "name: quasar\nindex: 2.6\n");
 });
 
-play("Try the example starts a job without JavaScript", async (open) => {
-  const page = await open({ path: "/codes/driven", javaScriptEnabled: false, expected: blocked });
-  await page.getByRole("button", { name: "Try the example" }).click();
+const tryExample = (page) => page.getByRole("button", { name: "Try the example" }).click();
+
+async function showsExample(page) {
   await page.getByRole("heading", { name: "Example", exact: true }).waitFor();
   await page.getByRole("link", { name: "example.yaml" }).first().waitFor();
+}
+
+for (const javaScriptEnabled of [true, false]) {
+  play(`Try the example keeps what was typed, ${javaScriptEnabled ? "with" : "without"} JavaScript`, async (open) => {
+    const page = await open({ path: "/codes/driven", javaScriptEnabled, expected: blocked });
+    await page.getByLabel("Text of model").fill("name: mine\n");
+    const [tab] = await Promise.all([page.context().waitForEvent("page"), tryExample(page)]);
+    await showsExample(tab);
+    assert.equal(await page.getByLabel("Text of model").inputValue(), "name: mine\n");
+  });
+}
+
+play("Try the example replaces an untouched form, but not one that was sent", async (open) => {
+  const page = await open({ path: "/codes/driven", expected: new RegExp(`${blocked.source}|status of 422`) });
+  await tryExample(page);
+  await showsExample(page);
+
+  await page.goto("/codes/driven");
+  await page.getByLabel("Text of model").fill("index: steep\n");
+  await page.getByText("must be of type number").waitFor(); // this moves the button
+  await page.getByRole("button", { name: "Run driven" }).click();
+  await page.getByRole("alert").waitFor();
+  const [tab] = await Promise.all([page.context().waitForEvent("page"), tryExample(page)]);
+  await showsExample(tab);
 });
 
 play("the frame shows a document of a user who is logged in", async (open) => {
@@ -62,4 +86,28 @@ play("the frame shows a document of a user who is logged in", async (open) => {
 
   const headers = { Authorization: `Bearer ${tokens.alice}` }; // other plays count her jobs
   assert.equal((await fetch(job.url, { method: "DELETE", headers, redirect: "manual" })).status, 303);
+});
+
+play("the page says that TOPCAT has refused a table", async (open) => {
+  const page = await open({ path: "/codes/driven", expected: blocked });
+  const struct = (name, value) => `<struct><member><name>${name}</name><value>${value}</value></member></struct>`;
+  const answers = { // of an invented hub
+    "register": struct("samp.private-key", "key"),
+    "getSubscribedClients": struct("c1", "<struct/>"),
+    "callAndWait": struct("samp.status", "samp.error"),
+  };
+  await page.context().route("http://localhost:21012/", (route) => {
+    const value = answers[route.request().postData().match(/samp\.webhub\.(\w+)/)[1]] ?? "";
+    return route.fulfill({
+      headers: { "Access-Control-Allow-Origin": "*" },
+      body: `<methodResponse><params><param><value>${value}</value></param></params></methodResponse>`,
+    });
+  });
+  await tryExample(page);
+  await page.locator("#result-spectrum").waitFor();
+  await page.reload(); // so that no live update replaces the result
+  await page.locator("#result-spectrum [data-samp]")
+    .evaluate((file) => void Object.assign(file.dataset, { samp: "table.load.stil", format: "parquet" }));
+  await page.getByRole("button", { name: "Send to TOPCAT" }).click();
+  await page.getByRole("button", { name: "No program can open it" }).waitFor();
 });

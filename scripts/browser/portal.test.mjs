@@ -166,6 +166,79 @@ play("each kind of field reaches the job", async (open) => {
   assert.deepEqual(job.inputs.map((input) => [input.fileName, input.size]), [["a.dat", 600_000], ["b ü.dat", 600_000]]);
 });
 
+const edited = {
+  "definition.toml": `format = 2
+name = "edited"
+version = "1"
+title = "Edited"
+files = ["example.yaml", "events.txt", "schema.json"]
+run.command = ["/bin/true"]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+parameter = [{ name = "redshift", type = "double" }, { name = "bins", type = "int", default = 3 }]
+input = [
+  { name = "events", example = "events.txt" },
+  { name = "model", file = "model.yaml", example = "example.yaml", edit = true, schema = "schema.json" },
+]`,
+  "example.yaml": "index: 2.6\n",
+  "events.txt": "1 2 3\n",
+  "schema.json": '{"properties": {"index": {"type": "number"}}}',
+};
+
+play("a portal has the text box and Try the example", async (open) => {
+  const body = new FormData();
+  for (const [name, text] of Object.entries(edited)) body.append(name, new File([text], name));
+  const headers = { Authorization: `Bearer ${tokens.operator}` };
+  const published = await fetch(`${consort}/api/v1/definitions`, { method: "POST", headers, body });
+  assert.ok(published.ok, await published.text());
+
+  const page = await open(portal);
+  await show(page, '<consort-form code="edited"></consort-form>');
+  const text = page.getByLabel("Text of model");
+  await page.getByText("For the example, you must still give: redshift.").waitFor();
+  assert.equal(await text.inputValue(), "index: 2.6\n");
+  await text.fill("# mine\nindex: steep\n");
+  await page.getByLabel("bins").fill("9");
+  const popup = await press(page, "Try the example");
+  await logInByToken(popup, "bob");
+  await allow(popup);
+  await page.locator("[data-name=redshift] .consort-error:not(:empty)").waitFor();
+  await page.getByLabel("redshift").fill("0.5");
+  assert.deepEqual(await violations(page), []);
+
+  /** start presses a button, and returns what the job got. It deletes the job, because other plays count jobs. */
+  const start = async (name) => {
+    await page.evaluate(() => {
+      window.created = null;
+      document.addEventListener("consort-created", (event) => {
+        event.preventDefault();
+        window.created = event.detail.id;
+      }, { once: true });
+    });
+    await page.getByRole("button", { name, exact: true }).click();
+    const id = await (await page.waitForFunction(() => window.created)).jsonValue();
+    const got = await Promise.all(["events", "model", "bins"].map(async (field) =>
+      (await fetch(`${consort}/rest/edited/${id}/parameters/${field}`, { headers })).text()));
+    await fetch(`${consort}/api/v1/jobs/${id}`, { method: "DELETE", headers });
+    return got;
+  };
+  assert.deepEqual(await start("Try the example"), ["1 2 3\n", "index: 2.6\n", "3"]);
+  assert.equal(await text.inputValue(), "# mine\nindex: steep\n");
+
+  const choose = (input, content) => page.locator(`[data-name=${input}] [type=file]`)
+    .setInputFiles({ name: "mine.txt", mimeType: "text/plain", buffer: Buffer.from(content) });
+  await choose("events", "4 5");
+  await page.getByRole("button", { name: "Run edited", exact: true }).click();
+  await page.locator("[data-name=model]").getByText(/line 2: index: must be of type number/i).waitFor();
+  await text.fill("");
+  await page.getByRole("button", { name: "Fill in the example" }).click();
+  assert.equal(await text.inputValue(), "index: 2.6\n");
+  await text.fill("index: 4\n");
+  assert.deepEqual(await start("Run edited"), ["4 5", "index: 4\n", "9"]);
+  await choose("model", "index: 5");
+  await page.getByText("The job gets the file below").waitFor();
+  assert.deepEqual(await start("Run edited"), ["4 5", "index: 5", "9"]);
+});
+
 play("a change of values keeps what the user has entered", async (open) => {
   const page = await open(portal);
   const form = page.locator("consort-form"), file = page.getByLabel("File to upload");

@@ -1,6 +1,6 @@
 // The fields of a form.
 
-import { fill, make, newID } from "./dom";
+import { button, fill, make, newID } from "./dom";
 import type { Described, Input, Parameter } from "./codeinfo";
 
 /** Control is where the user enters the values of a field. */
@@ -160,5 +160,38 @@ export function inputField(input: Input): Field {
     setText(references);
     if (!input.Many && text.value) file.value = "";
   };
-  return new Field(input, { element, values, set, files: () => [...(file.files ?? [])] });
+  const control = { element, values, set, files: () => [...(file.files ?? [])] };
+  return new Field(input, input.Edit ? withTextBox(input, control) : control);
+}
+
+/** withTextBox adds a text box to the control of an input. A file or a reference overrides the text, which stays. */
+function withTextBox(input: Input, other: Required<Control>): Control {
+  const value = input.Required ? input.Text : "";
+  const box = make("textarea", {
+    value, rows: 12, className: "consort-text", spellcheck: false, ariaLabel: `Text of ${input.Title}`,
+  });
+  const useExample = button("Fill in the example", () => {
+    box.value = input.Text;
+    box.dispatchEvent(new Event("input", { bubbles: true }));
+    box.focus();
+  });
+  const note = make("small");
+  const update = () => {
+    box.disabled = other.files().length + other.values().length > 0;
+    useExample.hidden = box.disabled || !input.Text || box.value !== "";
+    fill(note, box.disabled ? "The job gets the file below, not this text." : "Or give a file instead of this text:");
+  };
+  const element = [box, useExample, note, ...[other.element].flat()];
+  for (const one of element) for (const type of ["input", "change"]) one.addEventListener(type, update);
+  update();
+  return {
+    element,
+    values: other.values,
+    set(references) {
+      other.set(references);
+      update();
+    },
+    files: () =>
+      box.disabled || !box.value.trim() ? other.files() : [new File([box.value], input.FileName, { type: input.Type })],
+  };
 }

@@ -5,7 +5,7 @@ import { button, errorBox, fill, make, sentence } from "./dom";
 import { LiveElement } from "./element";
 import { type Field, inputField, parameterField } from "./fields";
 import { parseJSON } from "./json";
-import { type CodeInfo, readCodeInfo } from "./codeinfo";
+import { type CodeInfo, type Input, readCodeInfo, readExample } from "./codeinfo";
 import { call, logIn, logOut, Problem, upload, user } from "./session";
 
 /** The server is asked before files of this size are sent: a browser may not read a refusal while it sends. */
@@ -15,6 +15,8 @@ export class FormElement extends LiveElement {
   static observedAttributes = ["code", "values"];
 
   #fields: Field[] = [];
+  /** The inputs that have an example. */
+  #examples: Input[] = [];
   /** The values of the attribute, as they were last filled in. */
   #given = new Map<string, string[]>();
   /** The code for which the fields were made. Only another code replaces them, and what the user has entered. */
@@ -27,6 +29,7 @@ export class FormElement extends LiveElement {
   readonly #form = make("form", { noValidate: true, onsubmit: (e) => this.#run(e), oninput: () => (this.#key = "") });
   readonly #problems = errorBox();
   readonly #submit = make("button", { type: "submit" });
+  readonly #tryExample = make("button", { type: "submit" }, "Try the example");
   readonly #progress = make("span");
   readonly #account = make("p", { className: "consort-account" });
   readonly #jobs = make("div");
@@ -83,6 +86,8 @@ export class FormElement extends LiveElement {
     const common = [...(codeInfo.Inputs ?? []).map(inputField), ...(codeInfo.Common ?? []).map(parameterField)];
     const advanced = (codeInfo.Advanced ?? []).map(parameterField);
     this.#fields = [...common, ...advanced];
+    this.#examples = (codeInfo.Inputs ?? []).filter((input) => input.Example);
+    const hasExample = this.#examples.length > 0;
     this.#key = "";
     this.#given = new Map();
 
@@ -95,7 +100,10 @@ export class FormElement extends LiveElement {
       ...common.map((field) => field.element),
       advanced.length > 0 && make("details", {},
         make("summary", {}, "Advanced"), ...advanced.map((field) => field.element)),
-      this.#problems, make("p", {}, this.#submit, " ", this.#progress), this.#account);
+      this.#problems, make("p", {}, this.#submit, " ", hasExample && this.#tryExample, " ", this.#progress),
+      hasExample && codeInfo.BesidesExample &&
+        make("p", {}, make("small", {}, `For the example, you must still give: ${codeInfo.BesidesExample}.`)),
+      this.#account);
   }
 
   /** #setValues fills in the names that were added, changed or removed. Other fields keep what the user has entered. */
@@ -134,7 +142,7 @@ export class FormElement extends LiveElement {
     this.#showProblems(null);
     try {
       if (this.#needsLogin) await this.logIn();
-      this.#showJob(await this.#create(sending));
+      this.#showJob(await this.#create(sending, event.submitter === this.#tryExample));
     } catch (error) {
       if (!sending.signal.aborted) this.#showProblems(error);
     } finally {
@@ -143,27 +151,31 @@ export class FormElement extends LiveElement {
     }
   }
 
-  async #create(sending: AbortController): Promise<{ id: string; warnings?: string[] }> {
+  /** #create starts a job. The example takes only those fields from the form that have no example and no default. */
+  async #create(sending: AbortController, isExample: boolean): Promise<{ id: string; warnings?: string[] }> {
     const definition = this.getAttribute("code");
+    const { signal } = sending;
+    const examples = isExample ? this.#examples : [];
+    const fields = this.#fields.filter(({ about }) =>
+      !isExample || (about.Required && !examples.some((input) => input.Name === about.Name)));
+    const chosen = fields.flatMap(({ about, control }) => (control.files?.() ?? []).map((f) => [about.Name, f] as const));
+    for (const input of examples) chosen.push([input.Name, await readExample(input, signal)]);
+
     const body = new FormData();
-    body.append("request", JSON.stringify({ definition, values: this.#values(), run: true }));
-    const files = [];
-    for (const { about, control } of this.#fields) {
-      for (const file of control.files?.() ?? []) {
-        body.append(about.Name, file);
-        files.push({ input: about.Name, name: file.name, size: file.size });
-      }
-    }
+    const settings = isExample ? { RUNID: "Example" } : undefined;
+    body.append("request", JSON.stringify({ definition, values: this.#values(fields), settings, run: true }));
+    for (const [input, file] of chosen) body.append(input, file);
+    const files = chosen.map(([input, { name, size }]) => ({ input, name, size }));
 
     const bar = make("progress", { ariaLabel: "Upload" });
     const amount = make("span");
-    const { signal } = sending;
     fill(this.#progress, bar, " ", amount, " ", button("Cancel", () => sending.abort()));
     if (files.reduce((sum, file) => sum + file.size, 0) >= largeFiles) {
       await call("/api/v1/uploads/check", { method: "POST", body: JSON.stringify({ definition, files }), signal });
     }
     this.#key ||= crypto.getRandomValues(new Uint32Array(4)).join("-");
-    const answer = await upload("/api/v1/jobs", body, this.#key, signal, (value, max) => {
+    const key = isExample ? `${this.#key}-example` : this.#key;
+    const answer = await upload("/api/v1/jobs", body, key, signal, (value, max) => {
       Object.assign(bar, { max, value });
       fill(amount, `${size(value)} of ${size(max)}`);
     });
@@ -171,10 +183,10 @@ export class FormElement extends LiveElement {
     return answer.json();
   }
 
-  #values(): Record<string, string[]> {
+  #values(fields: Field[]): Record<string, string[]> {
     // The server knows whether names without a field are valid, such as resources.
     const all = Object.fromEntries([...this.#given].filter(([name]) => !this.#field(name)));
-    for (const field of this.#fields) {
+    for (const field of fields) {
       const values = field.changed();
       if (values?.length === 0 && field.element.querySelector("[type=checkbox]")) {
         // A request cannot say "none": the job would get the default.

@@ -11,6 +11,7 @@ const rules = `
 :where(consort-form, consort-job) :where(input, select, textarea, button) { font: inherit; max-width: 100% }
 :where(consort-form, consort-job) :where(button) { min-height: 24px }
 :where(.consort-field :is(textarea, .consort-long)) { box-sizing: border-box; width: 100% }
+:where(.consort-text) { font-family: monospace }
 :where(.consort-field [type=file]) { margin-block: .25em }
 :where(consort-form details, consort-form details[open] > summary) { margin-bottom: 1em }
 :where(.consort-error) { margin: .5em 0; font-weight: bold }

@@ -18,6 +18,21 @@ export function enhanceForm(): void {
   });
   form.addEventListener("submit", (event) => upload(form, event, enhanceForm));
   form.querySelector<HTMLElement>("[autofocus]")?.focus();
+
+  const example = document.querySelector<HTMLFormElement>("#example-form:not([data-sent])");
+  example?.addEventListener("submit", () => (example.target = [...form.elements].some(isChanged) ? "_blank" : ""));
+}
+
+/** isChanged reports whether a field has something that the user would lose with the page. */
+function isChanged(field: Element): boolean {
+  if (field instanceof HTMLSelectElement) {
+    return field.selectedIndex !== Math.max(0, [...field.options].findIndex((option) => option.defaultSelected));
+  }
+  if (field instanceof HTMLInputElement && ["checkbox", "radio"].includes(field.type)) {
+    return field.checked !== field.defaultChecked;
+  }
+  const isText = field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement;
+  return isText && field.value !== field.defaultValue;
 }
 
 let running: AbortController | undefined;

@@ -82,7 +82,22 @@ async function send(file: DOMStringMap): Promise<number> {
   const parameters: Value = { url, name: file.name!, [file.samp!.startsWith("image") ? "image-id" : "table-id"]: id };
   if (file.format) parameters.format = file.format;
   const message: Value = { "samp.mtype": file.samp!, "samp.params": parameters };
+  if (file.format) return askAll(client, file.samp!, message);
   return ((await call("samp.webhub.notifyAll", client, message)) as Value[]).length;
+}
+
+/**
+ * askAll sends a message, and returns the number of programs that have not refused it within some seconds. A TOPCAT that
+ * lacks the reader for a format shows no error, and only its answer says so.
+ */
+async function askAll(client: string, type: string, message: Value): Promise<number> {
+  const programs = Object.keys(await call("samp.webhub.getSubscribedClients", client, type));
+  const answers = await Promise.all(programs.map((id) =>
+    call("samp.webhub.callAndWait", client, id, message, "10").catch((error) => {
+      if (!/time.?out|timed out/i.test(String(error))) throw error;
+      return {}; // a large table is still being loaded
+    })));
+  return answers.filter((answer) => (answer as { [name: string]: Value })["samp.status"] !== "samp.error").length;
 }
 
 let client: Promise<string> | undefined;

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/shared/definition"
 	"consort/shared/markdown"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -22,6 +23,8 @@ type codeInfo struct {
 
 	Inputs []codeInfoInput
 	parameterFields
+	BesidesExample string // what the user must add to the examples
+
 	Results []codeInfoResult
 	Cite    []link
 	Closed  string // why the code takes no new jobs, or should not be used
@@ -38,6 +41,11 @@ type codeInfoInput struct {
 	Required, Many             bool
 	Upload                     bool
 	Reference                  string // label of the field for files that are not uploaded; "": there is none
+
+	Edit           bool   // it has a text box
+	Text           string // of the example, for the text box
+	Example        string // path from which the example is read; "": there is none
+	FileName, Type string // for the upload of the text or the example
 }
 
 type codeInfoResult struct {
@@ -107,7 +115,8 @@ func (h *Handlers) readCodeInfo(c *fiber.Ctx) (*codeInfo, error) {
 		CanRun:   h.Guard.Allow(user, auth.CreateJob, auth.Definition(d.Name)) == nil,
 		CanLogin: request.GetInfo(c).CanLogin,
 	}
-	o.addFields(&codeForm{Handlers: h, code: d})
+	o.addFields(&codeForm{Handlers: h, code: d, published: published})
+	o.BesidesExample = besidesExample(d)
 	for _, out := range d.Outputs {
 		o.Results = append(o.Results, codeInfoResult{
 			Name: out.Name, Title: cmp.Or(out.Title, out.Name), About: out.Description,
@@ -127,13 +136,26 @@ func (o *codeInfo) addFields(f *codeForm) {
 			Name: in.Name, Title: cmp.Or(in.Title, in.Name), About: aboutInput(in), Accept: accept(in.ContentType),
 			Required: in.Required, Many: in.Multiplicity.Many(),
 			Upload: in.Takes(definition.FromUpload), Reference: referenceLabel(in),
+			Edit: in.Edit, FileName: editedName(in), Type: firstType(in),
 		})
+		if example := f.example(in); example != nil {
+			o.Inputs[i].addExample(f, example)
+		}
 	}
 	for i := range f.code.Parameters {
 		p := &f.code.Parameters[i]
 		shown := f.parameterField(new(answers), p, "")
 		shown.Title = cmp.Or(p.Title, p.Name)
 		o.add(p, shown)
+	}
+}
+
+func (in *codeInfoInput) addExample(f *codeForm, example *keptFile) {
+	ref := f.code.Name + "@" + f.code.Version
+	in.Example = userapi.APIPrefix + request.EscapePath("definitions", ref, "files", example.upload.Content.SHA256)
+	in.FileName = example.upload.FileName
+	if in.Edit {
+		in.Text, _ = f.textOf(example)
 	}
 }
 

@@ -45,6 +45,22 @@ func (f *codeForm) addExamples(form *request.Form) {
 	}
 }
 
+// besidesExample lists the inputs and parameters that a job needs, and that have neither an example nor a default.
+func besidesExample(d *definition.Definition) string {
+	var names []string
+	for _, in := range d.Inputs {
+		if in.Required && in.Example == "" {
+			names = append(names, cmp.Or(in.Title, in.Name))
+		}
+	}
+	for _, p := range d.Parameters {
+		if p.Required {
+			names = append(names, cmp.Or(p.Title, p.Name))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
 // example returns the example of an input, or nil.
 func (f *codeForm) example(in *definition.Input) *keptFile {
 	for _, file := range f.published.Record.Files {
@@ -168,11 +184,9 @@ func (f *codeForm) storeText(answer *inputAnswer, in *definition.Input, origin *
 		return nil
 	}
 	data := []byte(answer.editor.Text)
-	u := &jobs.Upload{Name: in.Name, FileName: path.Base(in.File), ContentType: firstType(in)}
+	u := &jobs.Upload{Name: in.Name, FileName: editedName(in), ContentType: firstType(in)}
 	if origin != nil {
 		u.FileName = cmp.Or(f.stored(origin).FileName, u.FileName)
-	} else if in.KeepsNames() {
-		u.FileName = in.Name
 	}
 	answer.edited = &keptFile{upload: u}
 	if f.store == nil { // the form only shows what it would do
@@ -181,6 +195,14 @@ func (f *codeForm) storeText(answer *inputAnswer, in *definition.Input, origin *
 	}
 	u.Content, err = f.store.Put(f.ctx, bytes.NewReader(data), maxText)
 	return err
+}
+
+// editedName returns the name for a text that was not filled in from a file.
+func editedName(in *definition.Input) string {
+	if in.KeepsNames() {
+		return in.Name
+	}
+	return path.Base(in.File)
 }
 
 // describe says from where the text is, and what the user has changed.

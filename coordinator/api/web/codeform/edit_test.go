@@ -123,3 +123,28 @@ func TestSchemaOfOtherSources(t *testing.T) {
 		t.Errorf("a dry run that names the file of another user: status %d, want 200 without mistakes: %s", a.Status, a.Text())
 	}
 }
+
+func TestExampleSaysWhatItLacks(t *testing.T) {
+	w := coordtest.NewWorld(t, withFit, func(c *coordinator.Config) {
+		c.Definitions = append(c.Definitions, definitions.Folder{Name: "half", FS: fstest.MapFS{
+			"half/a.yaml": {Data: []byte("a: 1")},
+			"half/definition.toml": {Data: []byte(`format = 2
+name = "half"
+version = "1.0.0"
+title = "Half"
+files = ["a.yaml"]
+parameter = [{ name = "z", type = "double" }, { name = "bins", type = "int", default = 3 }]
+input = [{ name = "data", title = "Events" }, { name = "config", example = "a.yaml" }, { name = "mask", required = false }]
+run.command = ["/bin/true"]
+output = [{ name = "answer", main = true, file = "answer.txt" }]
+`)},
+		}})
+	})
+	b := newBrowser(t, w.Node).Login(coordtest.Alice)
+	coordtest.CheckHas(t, b.Open(200, "/codes/half"), "It then asks you for: Events, z.")
+	coordtest.CheckHas(t, b.Open(200, "/embed/codes/half"), `"BesidesExample":"Events, z"`)
+	coordtest.CheckHas(t, b.sendForm("/codes/half", nil, "form.do", "example").Text(), "2 things need", "Keep a.yaml")
+	if strings.Contains(b.Open(200, "/codes/fit"), "asks you for") {
+		t.Error("the form of a complete example asks for more")
+	}
+}

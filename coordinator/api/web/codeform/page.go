@@ -25,6 +25,8 @@ type formPage struct {
 	Preview            string // address that answers with the parts that depend on the values
 	Key, User          string
 	HasExample         bool
+	BesidesExample     string // what the user must add to the examples
+	IsSent             bool   // the fields have what the user has sent
 	Earlier            *earlierJob
 	Problems           []formProblem
 	Inputs             []inputField
@@ -119,6 +121,7 @@ func (f *codeForm) page(a *answers, problems []definition.Problem, results map[s
 	}
 	p.Ref, p.CheckURL = f.ref, f.path("api", "v1", "uploads", "check")
 	p.FolderInput, p.HasExample = folderInput(f.code), f.code.HasExample()
+	p.BesidesExample, p.IsSent = besidesExample(f.code), f.store != nil
 	changes := f.changes(a)
 	for i := range f.code.Parameters {
 		param := &f.code.Parameters[i]
