@@ -7,16 +7,16 @@ import (
 
 // TestErrorInLargeYAML counts allocations, which show how often a text is parsed, in place of time.
 func TestErrorInLargeYAML(t *testing.T) {
-	half := strings.Repeat("- name: a source with a long name\n  index: 2.5\n", 8000)
+	half := strings.Repeat("- name: "+strings.Repeat("long", 90)+"\n  index: 2.5\n", 1000)
 	once := testing.AllocsPerRun(1, func() { parseYAML([]byte(half + half)) })
 	for _, c := range []struct {
 		text  string
 		line  int
 		words string
 	}{
-		{half + half + " index: 2\n" + "- name: b\n", 32001, "did not find expected '-' indicator"},
-		{half + "- name: 'a\n" + half, 16001, "found unexpected end of stream"},
-		{half + half + "- *nothing\n" + strings.Repeat("\n", 9000), 32001, "the cause can be in an earlier line"},
+		{half + half + " index: 2\n" + "- name: b\n", 4001, "did not find expected '-' indicator"},
+		{half + "- name: 'a\n" + half, 2001, "found unexpected end of stream"},
+		{half + half + "- *nothing\n" + strings.Repeat("\n", 9000), 4001, "the cause can be in an earlier line"},
 	} {
 		var m *Mistake
 		cost := testing.AllocsPerRun(1, func() { _, m = parseYAML([]byte(c.text)) })
