@@ -12,7 +12,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -107,7 +106,7 @@ func needReadmeClients(t *testing.T) {
 // runSnippets pastes all blocks of a page at once into one shell, and compares the output of each.
 func runSnippets(t *testing.T, dev *devServer, page string) {
 	steps := snippets(t, readPage(t, page))
-	second := freePort(t)
+	second := testenv.ReserveAddress(t)
 	var all []string
 	for _, s := range steps {
 		text := strings.ReplaceAll(s.text, "http://127.0.0.1:8080", dev.url)
@@ -117,17 +116,6 @@ func runSnippets(t *testing.T, dev *devServer, page string) {
 	sh := startShell(t, dev.dir, append(os.Environ(), "NO_PROXY=127.0.0.1", "no_proxy=127.0.0.1", "HOME="+dev.dir,
 		"PIP_NO_INDEX=1"), "sh", "-u")
 	sh.run(t, all, steps)
-}
-
-// freePort returns an address that is free at the moment.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // devServer is "consort dev" as a process, in a folder that looks like the repository.

@@ -39,7 +39,7 @@ func TestSwitchingFromOpusWorks(t *testing.T) {
 	for _, proxy := range opusProxies {
 		t.Run(proxy.language, func(t *testing.T) {
 			testenv.Need(t, proxy.program, "curl", "bash")
-			dir, address := t.TempDir(), freePort(t)
+			dir, address := t.TempDir(), testenv.ReserveAddress(t)
 			base := "http://" + address + "/opus_server"
 			sample := opustest.NewSample(t, dir, base, "")
 			local := strings.NewReplacer("https://opus.example.org", "http://"+address, "/var/opt/opus", sample.Folder,

@@ -16,6 +16,7 @@ import (
 
 	"consort/coordinator/peer"
 	"consort/coordinator/pki"
+	"consort/shared/testenv"
 )
 
 // TestMain ignores goroutines that wait for a Raft that was stopped: it does not answer any more.
@@ -156,7 +157,8 @@ func cluster(t testing.TB, n int) []*node {
 		if err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, &node{id: id, dir: t.TempDir(), listen: "127.0.0.1:0", tls: tls, machine: new(machine)})
+		address := testenv.ReserveAddress(t)
+		nodes = append(nodes, &node{id: id, dir: t.TempDir(), listen: address, tls: tls, machine: new(machine)})
 	}
 	voters := func() []Member {
 		var s []Member

@@ -25,6 +25,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/uploads"
 	"consort/shared/ids"
+	"consort/shared/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,13 +72,11 @@ func (w *world) start() {
 		RecheckLease: time.Nanosecond, // at each write
 	})
 	check(w.t, err)
-	addr := "127.0.0.1:0"
-	if w.addr != "" {
-		addr = w.addr
+	if w.addr == "" {
+		w.addr = testenv.ReserveAddress(w.t)
 	}
-	ln, err := net.Listen("tcp", addr)
+	ln, err := net.Listen("tcp", w.addr)
 	check(w.t, err)
-	w.addr = ln.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- w.server.Serve(ctx, ln) }()

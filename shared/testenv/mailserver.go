@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"encoding/json"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
@@ -40,7 +39,7 @@ func NewMailServer(t testing.TB, port int, encryption ...string) *MailServer {
 	}
 
 	if port == 0 {
-		port = freePort(t)
+		port = ReservePort(t, Loopback).Port
 	}
 	cmd := exec.Command(python, append([]string{"-c", mailServer, strconv.Itoa(port)}, encryption...)...)
 	cmd.Stderr = os.Stderr
@@ -78,16 +77,6 @@ func NewMailServer(t testing.TB, port int, encryption ...string) *MailServer {
 	}()
 	t.Cleanup(s.Stop)
 	return s
-}
-
-func freePort(t testing.TB) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 func readLine(lines *bufio.Reader, into any) error {

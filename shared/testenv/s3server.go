@@ -1,7 +1,6 @@
 package testenv
 
 import (
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -32,7 +31,7 @@ type S3Server struct {
 func NewS3Server(t testing.TB) *S3Server {
 	t.Helper()
 	s := &S3Server{t: t, Folder: filepath.Join(t.TempDir(), S3Bucket), SecretFile: filepath.Join(t.TempDir(), "secret")}
-	s.address = fmt.Sprint("127.0.0.83:", freePort(t)) // on its own address, the port stays free for the next start
+	s.address = ReservePort(t, "127.0.0.83").String()
 	s.URL = "http://" + s.address
 	for _, err := range []error{os.Mkdir(s.Folder, 0o700), os.WriteFile(s.SecretFile, []byte(s3Secret+"\n"), 0o600)} {
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/examples"
 	"consort/shared/atomicfile"
+	"consort/shared/testenv"
 	"consort/shared/userapi"
 )
 
@@ -44,7 +45,7 @@ func newSite(t *testing.T, site agent.EnrolConfig) *world {
 	t.Helper()
 	p := &inProcess{world: newWorld(t)}
 	p.cfg = coordinator.Config{
-		Dir: filepath.Join(p.dir, "coordinator"), HTTP: "127.0.0.1:0", SFTP: "127.0.0.1:0",
+		Dir: filepath.Join(p.dir, "coordinator"), HTTP: testenv.ReserveAddress(t), SFTP: testenv.ReserveAddress(t),
 		Definitions: []definitions.Folder{{Name: "examples", FS: examples.FS},
 			{Name: p.definitions, FS: os.DirFS(p.definitions)}}, LocalOnly: true,
 		Auth:    auth.Config{Anonymous: true, AnonymousOperator: true, AnonymousAuthor: true},

@@ -28,7 +28,7 @@ type dev struct {
 // job definitions.
 func newDev(t *testing.T, failpoint string, more ...string) *dev {
 	t.Helper()
-	d := &dev{world: newWorld(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0", more: more}
+	d := &dev{world: newWorld(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t), more: more}
 	d.world.start = func(t testing.TB) { d.launch(t, "") }
 	d.world.stop = func(t testing.TB) { d.server.stop() }
 	d.world.readLogs = func() string { return logsOf(d.earlier) }
@@ -80,7 +80,7 @@ type standalone struct {
 func newStandalone(t *testing.T, coordinatorPoint, agentPoint string, config ...string) *standalone {
 	t.Helper()
 	s := &standalone{
-		world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0",
+		world: newWorld(t), programs: programs(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t),
 		config: strings.Join(config, "\n"),
 	}
 	s.token = aliceToken

@@ -17,7 +17,9 @@ import (
 // newCoordinator returns a standalone world without a site.
 func newCoordinator(t *testing.T) *standalone {
 	t.Helper()
-	s := &standalone{world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0"}
+	s := &standalone{
+		world: newWorld(t), programs: programs(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t),
+	}
 	s.startCoordinator(t, "")
 	return s
 }

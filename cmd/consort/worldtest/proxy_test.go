@@ -30,7 +30,9 @@ const hiddenHost = "coordinator.test"
 // TestProxy runs a site that can reach the coordinator only through tinyproxy. The coordinator has a certificate of a
 // private authority, and the first of the configured addresses does not work.
 func TestProxy(t *testing.T) {
-	s := &standalone{world: newWorld(t), programs: programs(t), http: "127.0.0.1:0", sftp: freeAddress(t, "127.0.0.1")}
+	s := &standalone{
+		world: newWorld(t), programs: programs(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t),
+	}
 	s.token = aliceToken
 	ca := s.useTLS(t)
 	s.startCoordinator(t, "")
@@ -77,16 +79,6 @@ func TestProxy(t *testing.T) {
 			t.Errorf("the proxy saw no connection to %s:\n%s", want, connections)
 		}
 	}
-}
-
-func freeAddress(t *testing.T, host string) string {
-	t.Helper()
-	l, err := net.Listen("tcp", host+":0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // useTLS makes the coordinator serve HTTPS, and returns the PEM file of its authority.
@@ -141,7 +133,7 @@ func writeCertificate(t *testing.T, certFile, keyFile string) {
 func startProxy(t *testing.T, dir string) (address, log string) {
 	t.Helper()
 	paths := testenv.Need(t, "tinyproxy", "bwrap")
-	host, port, err := net.SplitHostPort(freeAddress(t, "127.0.0.1"))
+	host, port, err := net.SplitHostPort(testenv.ReserveAddress(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,7 @@ func (o *observatory) newNode(config ...string) *standalone {
 }
 
 func clusterConfig(t *testing.T) string {
-	return fmt.Sprintf("[cluster]\npeer = %q\n", freeAddress(t, releaseHost))
+	return fmt.Sprintf("[cluster]\npeer = %q\n", testenv.ReservePort(t, releaseHost))
 }
 
 func (o *observatory) addNode() *standalone {

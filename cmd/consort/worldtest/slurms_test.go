@@ -59,7 +59,9 @@ type slurmRun struct {
 
 func newSlurmRun(t *testing.T, setup slurmSetup) *slurmRun {
 	t.Helper()
-	s := &federation{standalone: &standalone{world: newWorld(t), http: "127.0.0.1:0", sftp: "127.0.0.1:0"}}
+	s := &federation{standalone: &standalone{
+		world: newWorld(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t),
+	}}
 	s.token = aliceToken
 	s.share(t)
 	addReports(t, s.world)
