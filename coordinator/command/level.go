@@ -32,8 +32,10 @@ const (
 	LevelOperations = 9
 	// LevelData adds uploads that can be resumed, credentials for archives, and results that stay at their site.
 	LevelData = 10
+	// LevelLongJobs adds checkpoints, and more memory for a job that was killed for it.
+	LevelLongJobs = 11
 
-	newestLevel = LevelData
+	newestLevel = LevelLongJobs
 )
 
 // NeededLevel returns the level from which a command may be in the log.
