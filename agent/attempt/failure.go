@@ -9,6 +9,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
 
@@ -86,7 +87,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		// A person there decided that. Another attempt could run at the same site.
 		return failf(definition.ClassSiteConfig, "the job was cancelled at the site%s", reasonSuffix(end.Reason))
 	case batch.OutOfMemory:
-		return failf(definition.ClassDefinition, "the job needed more memory than the %d MiB it had%s",
+		return failf(definition.ClassDefinition, siteapi.MemoryFailure+" the %d MiB it had%s",
 			a.lease.Resources.MemoryBytes>>20, reasonSuffix(end.Reason))
 	case batch.NodeFailed:
 		return failf(definition.ClassSiteTransient, "the machine that ran the job failed%s", reasonSuffix(end.Reason))

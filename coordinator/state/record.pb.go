@@ -481,18 +481,19 @@ type Job struct {
 	FailedSites      []string `protobuf:"bytes,73,rep,name=failed_sites,json=failedSites,proto3" json:"failed_sites,omitempty"`      // where an attempt failed because of the site; the last 10, the newest last
 	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 5
 	// These are from level 6.
-	Waiting       bool     `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
-	Awaits        []string `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
-	ReuseLater    bool     `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
-	SourcesReadUs int64    `protobuf:"varint,153,opt,name=sources_read_us,json=sourcesReadUs,proto3" json:"sources_read_us,omitempty"` // ResolveJob.read_us: a sweep that has got work since may have other rows
-	Sweep         string   `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // id of the sweep, if the job is or was that of a row
-	RowIndex      uint32   `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
-	Row           string   `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
-	Replaces      string   `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
-	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
-	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
-	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
-	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 8
+	Waiting       bool                  `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
+	Awaits        []string              `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
+	ReuseLater    bool                  `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
+	SourcesReadUs int64                 `protobuf:"varint,153,opt,name=sources_read_us,json=sourcesReadUs,proto3" json:"sources_read_us,omitempty"` // ResolveJob.read_us: a sweep that has got work since may have other rows
+	Sweep         string                `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // id of the sweep, if the job is or was that of a row
+	RowIndex      uint32                `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
+	Row           string                `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
+	Replaces      string                `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
+	ReplacedBy    string                `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	FailedBy      string                `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`             // the job or sweep whose failure is the only reason why this job is in ERROR
+	SharedAlone   bool                  `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"`   // it has got readers that its sweep may not have
+	Former        *Former               `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                 // only of an imported job; from level 8
+	RaisedMemory  *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // for its next attempts; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -940,6 +941,13 @@ func (x *Job) GetFormer() *Former {
 	return nil
 }
 
+func (x *Job) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
+}
+
 // Former is what a job was in the system from which it was imported.
 type Former struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1257,6 +1265,7 @@ type Spec struct {
 	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
 	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
 	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
+	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1353,6 +1362,13 @@ func (x *Spec) GetIgnoredFields() string {
 		return x.IgnoredFields
 	}
 	return ""
+}
+
+func (x *Spec) GetMoreMemory() bool {
+	if x != nil && x.MoreMemory != nil {
+		return *x.MoreMemory
+	}
+	return false
 }
 
 func (x *Spec) GetFormerLogs() []*command.LogFile {
@@ -1476,22 +1492,23 @@ type Attempt struct {
 	WorkFolderId string                 `protobuf:"bytes,4,opt,name=work_folder_id,json=workFolderId,proto3" json:"work_folder_id,omitempty"` // of the site, at the time of the lease
 	State        string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                     // open: leased staging submitted running suspended uploading
 	// ended: committed failed lost cancelled returned
-	Cancelling    bool            `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
-	LeasedUs      int64           `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
-	RunningUs     int64           `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
-	ClosedUs      int64           `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
-	Facts         *command.Facts  `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
-	Class         string          `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
-	Message       string          `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Parts         int32           `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
-	Fragment      uint64          `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
-	MayResume     bool            `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
-	QueuedUs      int64           `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
-	ClockUs       int64           `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
-	CoreSeconds   int64           `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
-	Counted       *CountedUse     `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                            // these from level 9
-	Energy        *command.Energy `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                              // of the site, at the time of the lease
-	TestOutcome   string          `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"` // failed or differs, if the code's test had that outcome there at the lease
+	Cancelling    bool                  `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
+	LeasedUs      int64                 `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
+	RunningUs     int64                 `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
+	ClosedUs      int64                 `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
+	Facts         *command.Facts        `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
+	Class         string                `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
+	Message       string                `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Parts         int32                 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                   // of the manifest, staged so far
+	Fragment      uint64                `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                             // number of the site's fragment, 0 if there is none
+	MayResume     bool                  `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`          // lost because its site did not report
+	QueuedUs      int64                 `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`             // since when the job was in the queue
+	ClockUs       int64                 `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                // cluster time minus the site's time, as far as the site's reports show it
+	CoreSeconds   int64                 `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`    // that were counted for the owner so far; see Usage
+	RaisedMemory  *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // of the job, at the time of the lease
+	Counted       *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                               // these from level 9
+	Energy        *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                 // of the site, at the time of the lease
+	TestOutcome   string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`    // failed or differs, if the code's test had that outcome there at the lease
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1650,6 +1667,13 @@ func (x *Attempt) GetCoreSeconds() int64 {
 		return x.CoreSeconds
 	}
 	return 0
+}
+
+func (x *Attempt) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
 }
 
 func (x *Attempt) GetCounted() *CountedUse {
@@ -4681,7 +4705,8 @@ type Sweep struct {
 	ExpiresUs         int64                  `protobuf:"varint,33,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // when its files and secrets are released; 0: never, or it has work
 	Expired           bool                   `protobuf:"varint,34,opt,name=expired,proto3" json:"expired,omitempty"`
 	Notify            string                 `protobuf:"bytes,35,opt,name=notify,proto3" json:"notify,omitempty"`
-	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"` // when its notice was put into the queue
+	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"`             // when its notice was put into the queue
+	RaisedMemory      *command.RaisedMemory  `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // the most with which a row has completed after a kill; from level 11
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4917,6 +4942,13 @@ func (x *Sweep) GetNoticeUs() int64 {
 		return x.NoticeUs
 	}
 	return 0
+}
+
+func (x *Sweep) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
 }
 
 // RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
@@ -5216,7 +5248,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x83\x0f\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xcb\x0f\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5291,7 +5323,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"replacedBy\x12\x1c\n" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
 	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAlone\x121\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06formerJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06former\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -5312,7 +5345,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xab\x04\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xe2\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5325,15 +5358,18 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"siteChoice\x12/\n" +
 	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\x120\n" +
 	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\x12&\n" +
-	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12=\n" +
+	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12%\n" +
+	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
+	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
-	"formerLogs\"C\n" +
+	"formerLogsB\x0e\n" +
+	"\f_more_memory\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x9f\x05\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xe7\x05\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5356,7 +5392,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"may_resume\x18\x10 \x01(\bR\tmayResume\x12\x1b\n" +
 	"\tqueued_us\x18\x11 \x01(\x03R\bqueuedUs\x12\x19\n" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
-	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x127\n" +
+	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x127\n" +
 	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
 	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
 	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcomeJ\x04\b\n" +
@@ -5658,7 +5695,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xae\a\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xf6\a\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -5696,7 +5733,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"expires_us\x18! \x01(\x03R\texpiresUs\x12\x18\n" +
 	"\aexpired\x18\" \x01(\bR\aexpired\x12\x16\n" +
 	"\x06notify\x18# \x01(\tR\x06notify\x12\x1b\n" +
-	"\tnotice_us\x18$ \x01(\x03R\bnoticeUsB\x11\n" +
+	"\tnotice_us\x18$ \x01(\x03R\bnoticeUs\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
@@ -5796,26 +5834,27 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.FeatureLevel)(nil),            // 55: consort.command.v1.FeatureLevel
 	(*command.Node)(nil),                    // 56: consort.command.v1.Node
 	(*command.Comparison)(nil),              // 57: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 58: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 59: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 60: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 61: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 62: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 63: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 64: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 65: consort.command.v1.Energy
-	(*command.File)(nil),                    // 66: consort.command.v1.File
-	(*command.Output)(nil),                  // 67: consort.command.v1.Output
-	(*command.Value)(nil),                   // 68: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 69: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 70: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 71: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 72: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 73: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 74: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 75: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 76: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 77: consort.command.v1.ShareJob
+	(*command.RaisedMemory)(nil),            // 58: consort.command.v1.RaisedMemory
+	(*command.Input)(nil),                   // 59: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 60: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 61: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 62: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 63: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 64: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 65: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 66: consort.command.v1.Energy
+	(*command.File)(nil),                    // 67: consort.command.v1.File
+	(*command.Output)(nil),                  // 68: consort.command.v1.Output
+	(*command.Value)(nil),                   // 69: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 70: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 71: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 72: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 73: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 74: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 75: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 76: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 77: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 78: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	55, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -5825,52 +5864,55 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	48, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	58, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	59, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	58, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	60, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	61, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	62, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	58, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	63, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	58, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	64, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	65, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	66, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	67, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	68, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	69, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	59, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	70, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	65, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	71, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	31, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	31, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	31, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	72, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	73, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 34: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	39, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	41, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	74, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	75, // 38: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 39: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	44, // 40: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	76, // 41: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	49, // 42: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	66, // 43: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	52, // 44: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	53, // 45: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	48, // 46: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	77, // 47: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	58, // 7: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	59, // 8: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	60, // 9: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	59, // 10: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	61, // 11: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	62, // 12: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	14, // 13: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	63, // 14: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	59, // 15: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	64, // 16: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	59, // 17: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	65, // 18: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	58, // 19: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	16, // 20: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	66, // 21: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	67, // 22: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	68, // 23: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	69, // 24: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	70, // 25: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	60, // 26: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	71, // 27: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 28: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	66, // 29: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	72, // 30: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	31, // 31: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	31, // 32: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	31, // 33: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	73, // 34: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	74, // 35: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 36: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	39, // 37: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	41, // 38: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	75, // 39: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	76, // 40: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 41: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	44, // 42: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	77, // 43: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	49, // 44: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	67, // 45: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	52, // 46: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	53, // 47: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	48, // 48: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	58, // 49: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	78, // 50: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -5878,6 +5920,7 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
+	file_coordinator_state_record_proto_msgTypes[10].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[49].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -202,6 +202,10 @@ type FailRequest struct {
 	Fragment  *Fragment `json:"fragment,omitempty"`
 }
 
+// MemoryFailure begins the Message of an attempt that was killed for memory. Agents of all releases write it, so the
+// coordinators recognise such a kill by it.
+const MemoryFailure = "the job needed more memory than"
+
 // CloseRequest ends a cancelled attempt. Parts and Hash are as in FailRequest.
 type CloseRequest struct {
 	Parts    int       `json:"parts,omitempty"`
