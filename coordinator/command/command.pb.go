@@ -373,7 +373,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87, 0}
 }
 
 type Value_Type int32
@@ -425,7 +425,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -480,7 +480,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -3878,17 +3878,18 @@ func (x *HoldFolder) GetFiles() []*File {
 
 // Resources a job reserves.
 type Resources struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Nodes         int32                  `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
-	Tasks         int32                  `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
-	Cores         int32                  `protobuf:"varint,3,opt,name=cores,proto3" json:"cores,omitempty"` // per task
-	Gpus          int32                  `protobuf:"varint,4,opt,name=gpus,proto3" json:"gpus,omitempty"`
-	MemoryBytes   int64                  `protobuf:"varint,5,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // per node
-	ScratchBytes  int64                  `protobuf:"varint,6,opt,name=scratch_bytes,json=scratchBytes,proto3" json:"scratch_bytes,omitempty"`
-	Network       bool                   `protobuf:"varint,7,opt,name=network,proto3" json:"network,omitempty"`
-	Features      []string               `protobuf:"bytes,8,rep,name=features,proto3" json:"features,omitempty"` // that the site must support: mpi, container
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Nodes               int32                  `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	Tasks               int32                  `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	Cores               int32                  `protobuf:"varint,3,opt,name=cores,proto3" json:"cores,omitempty"` // per task
+	Gpus                int32                  `protobuf:"varint,4,opt,name=gpus,proto3" json:"gpus,omitempty"`
+	MemoryBytes         int64                  `protobuf:"varint,5,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`                             // per node
+	ShortestPartSeconds int64                  `protobuf:"varint,400,opt,name=shortest_part_seconds,json=shortestPartSeconds,proto3" json:"shortest_part_seconds,omitempty"` // with checkpoints: the least wall time that is of use; from level 11
+	ScratchBytes        int64                  `protobuf:"varint,6,opt,name=scratch_bytes,json=scratchBytes,proto3" json:"scratch_bytes,omitempty"`
+	Network             bool                   `protobuf:"varint,7,opt,name=network,proto3" json:"network,omitempty"`
+	Features            []string               `protobuf:"bytes,8,rep,name=features,proto3" json:"features,omitempty"` // that the site must support: mpi, container
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Resources) Reset() {
@@ -3952,6 +3953,13 @@ func (x *Resources) GetGpus() int32 {
 func (x *Resources) GetMemoryBytes() int64 {
 	if x != nil {
 		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *Resources) GetShortestPartSeconds() int64 {
+	if x != nil {
+		return x.ShortestPartSeconds
 	}
 	return 0
 }
@@ -6714,6 +6722,7 @@ type FailAttempt struct {
 	Incomplete        *Manifest              `protobuf:"bytes,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // of the outputs that exist; absent if there are none
 	// Class lost: the site did not report. The attempt continues if the site reports before another one is opened.
 	MayResume     bool          `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
+	Stop          *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                     // the attempt has not failed: it was a part of a job with checkpoints; from level 11
 	RaisedMemory  *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // it was killed for memory, and the job is tried again with this; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6819,11 +6828,140 @@ func (x *FailAttempt) GetMayResume() bool {
 	return false
 }
 
+func (x *FailAttempt) GetStop() *Stop {
+	if x != nil {
+		return x.Stop
+	}
+	return nil
+}
+
 func (x *FailAttempt) GetRaisedMemory() *RaisedMemory {
 	if x != nil {
 		return x.RaisedMemory
 	}
 	return nil
+}
+
+// Stop is the end of a part. Both fields are absent if it has left no checkpoint.
+type Stop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Manifest      *Manifest              `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // of the files of the checkpoint; without outputs
+	Checkpoint    *Checkpoint            `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stop) Reset() {
+	*x = Stop{}
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stop) ProtoMessage() {}
+
+func (x *Stop) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stop.ProtoReflect.Descriptor instead.
+func (*Stop) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *Stop) GetManifest() *Manifest {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *Stop) GetCheckpoint() *Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+// Checkpoint describes the files in which a code has saved its state. They are the manifest of an attempt.
+type Checkpoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Sha256        string                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"` // as that of a collection
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Files         int64                  `protobuf:"varint,4,opt,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkpoint) Reset() {
+	*x = Checkpoint{}
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkpoint) ProtoMessage() {}
+
+func (x *Checkpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
+func (*Checkpoint) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *Checkpoint) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *Checkpoint) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
 }
 
 // Manifest names the staged parts of a manifest and the results that they contain.
@@ -6840,7 +6978,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6852,7 +6990,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6865,7 +7003,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -6918,7 +7056,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6930,7 +7068,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6943,7 +7081,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -7002,7 +7140,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7014,7 +7152,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7027,7 +7165,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AddSite) GetName() string {
@@ -7070,7 +7208,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7220,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7233,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -7129,7 +7267,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7141,7 +7279,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7154,7 +7292,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -7176,7 +7314,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7188,7 +7326,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7201,7 +7339,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -7236,7 +7374,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7248,7 +7386,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7261,7 +7399,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -7289,7 +7427,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7301,7 +7439,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7314,7 +7452,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -7342,7 +7480,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7492,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7505,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Announcement) GetText() string {
@@ -7396,7 +7534,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7408,7 +7546,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7421,7 +7559,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StartTests) GetSite() string {
@@ -7461,7 +7599,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7473,7 +7611,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7486,7 +7624,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EndTests) GetSite() string {
@@ -7548,7 +7686,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7698,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7711,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -7594,7 +7732,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7606,7 +7744,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7619,7 +7757,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -7647,7 +7785,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7659,7 +7797,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7672,7 +7810,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -7705,7 +7843,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7717,7 +7855,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7730,7 +7868,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Retract) GetEntity() string {
@@ -7771,7 +7909,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7783,7 +7921,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7796,7 +7934,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -7816,7 +7954,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7828,7 +7966,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7841,7 +7979,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Names) GetNames() []string {
@@ -7870,7 +8008,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7882,7 +8020,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7895,7 +8033,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SaveUser) GetName() string {
@@ -7980,7 +8118,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7992,7 +8130,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8005,7 +8143,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -8079,7 +8217,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8091,7 +8229,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8104,7 +8242,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -8170,7 +8308,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8182,7 +8320,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8195,7 +8333,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AddToken) GetId() string {
@@ -8287,7 +8425,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8299,7 +8437,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8312,7 +8450,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -8340,7 +8478,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8352,7 +8490,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8365,7 +8503,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -8395,7 +8533,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8407,7 +8545,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8420,7 +8558,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -8464,7 +8602,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8476,7 +8614,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8489,7 +8627,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -8531,7 +8669,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8543,7 +8681,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8556,7 +8694,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -8585,7 +8723,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8597,7 +8735,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8610,7 +8748,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -8647,7 +8785,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8659,7 +8797,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8672,7 +8810,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -8722,7 +8860,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +8872,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +8885,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StartSession) GetId() string {
@@ -8824,7 +8962,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8836,7 +8974,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8849,7 +8987,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -8877,7 +9015,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8889,7 +9027,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8902,7 +9040,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -8924,7 +9062,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9074,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9087,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -8984,7 +9122,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8996,7 +9134,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9009,7 +9147,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Notice) GetJob() string {
@@ -9039,7 +9177,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9051,7 +9189,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9064,7 +9202,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -9099,7 +9237,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9111,7 +9249,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9124,7 +9262,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -9155,7 +9293,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9167,7 +9305,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9180,7 +9318,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ShareJob) GetId() string {
@@ -9231,7 +9369,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9243,7 +9381,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9256,7 +9394,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AddLink) GetJob() string {
@@ -9298,7 +9436,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9310,7 +9448,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9323,7 +9461,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -9355,7 +9493,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9367,7 +9505,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9380,7 +9518,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -9429,7 +9567,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9441,7 +9579,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9454,7 +9592,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PutFirst) GetId() string {
@@ -9484,7 +9622,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9496,7 +9634,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9509,7 +9647,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Value) GetName() string {
@@ -9554,7 +9692,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9566,7 +9704,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9579,7 +9717,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -9629,7 +9767,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9641,7 +9779,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9654,7 +9792,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -9690,7 +9828,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +9840,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +9853,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -9753,7 +9891,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9765,7 +9903,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9778,7 +9916,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -9834,7 +9972,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9846,7 +9984,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9859,7 +9997,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -9983,7 +10121,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9995,7 +10133,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10008,7 +10146,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -10070,7 +10208,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10082,7 +10220,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10095,7 +10233,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PassSweep) GetId() string {
@@ -10119,7 +10257,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10131,7 +10269,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10144,7 +10282,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResetRows) GetId() string {
@@ -10187,7 +10325,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10199,7 +10337,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10212,7 +10350,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *StartRows) GetId() string {
@@ -10248,7 +10386,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10260,7 +10398,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10273,7 +10411,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -10308,7 +10446,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10320,7 +10458,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10333,7 +10471,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -10377,7 +10515,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10389,7 +10527,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10402,7 +10540,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -10521,7 +10659,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10533,7 +10671,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10546,7 +10684,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -10575,7 +10713,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10587,7 +10725,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10600,7 +10738,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StageImport) GetJob() string {
@@ -10636,7 +10774,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10648,7 +10786,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10661,7 +10799,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -10699,7 +10837,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10711,7 +10849,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10724,7 +10862,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ImportUser) GetName() string {
@@ -10768,7 +10906,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10780,7 +10918,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10793,7 +10931,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *FormerUser) GetName() string {
@@ -10835,7 +10973,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10847,7 +10985,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10860,7 +10998,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -10895,7 +11033,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10907,7 +11045,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[121]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10920,7 +11058,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -11281,13 +11419,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x05R\x04part\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xdf\x01\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x94\x02\n" +
 	"\tResources\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x05R\x05nodes\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\x05R\x05tasks\x12\x14\n" +
 	"\x05cores\x18\x03 \x01(\x05R\x05cores\x12\x12\n" +
 	"\x04gpus\x18\x04 \x01(\x05R\x04gpus\x12!\n" +
-	"\fmemory_bytes\x18\x05 \x01(\x03R\vmemoryBytes\x12#\n" +
+	"\fmemory_bytes\x18\x05 \x01(\x03R\vmemoryBytes\x123\n" +
+	"\x15shortest_part_seconds\x18\x90\x03 \x01(\x03R\x13shortestPartSeconds\x12#\n" +
 	"\rscratch_bytes\x18\x06 \x01(\x03R\fscratchBytes\x12\x18\n" +
 	"\anetwork\x18\a \x01(\bR\anetwork\x12\x1a\n" +
 	"\bfeatures\x18\b \x03(\tR\bfeatures\"[\n" +
@@ -11554,7 +11693,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x128\n" +
 	"\bmanifest\x18\x04 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12/\n" +
 	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x128\n" +
-	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xb9\x03\n" +
+	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xe8\x03\n" +
 	"\vFailAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -11569,8 +11708,20 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"incomplete\x12\x1d\n" +
 	"\n" +
 	"may_resume\x18\n" +
-	" \x01(\bR\tmayResume\x12F\n" +
-	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\"\xc0\x01\n" +
+	" \x01(\bR\tmayResume\x12-\n" +
+	"\x04stop\x18\x90\x03 \x01(\v2\x18.consort.command.v1.StopR\x04stop\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\"\x80\x01\n" +
+	"\x04Stop\x128\n" +
+	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
+	"\n" +
+	"checkpoint\x18\x02 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\"d\n" +
+	"\n" +
+	"Checkpoint\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
+	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x14\n" +
+	"\x05files\x18\x04 \x01(\x03R\x05files\"\xc0\x01\n" +
 	"\bManifest\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x124\n" +
@@ -11948,7 +12099,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -12020,66 +12171,68 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*ChangeStay)(nil),              // 67: consort.command.v1.ChangeStay
 	(*Commit)(nil),                  // 68: consort.command.v1.Commit
 	(*FailAttempt)(nil),             // 69: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 70: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 71: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 72: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 73: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 74: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                // 75: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),            // 76: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),          // 77: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),            // 78: consort.command.v1.Announcement
-	(*StartTests)(nil),              // 79: consort.command.v1.StartTests
-	(*EndTests)(nil),                // 80: consort.command.v1.EndTests
-	(*RequestTests)(nil),            // 81: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),           // 82: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 83: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 84: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 85: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 86: consort.command.v1.Names
-	(*SaveUser)(nil),                // 87: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 88: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 89: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 90: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 91: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 92: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 93: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 94: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 95: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 96: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 97: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 98: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 99: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 100: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 101: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 102: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 103: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 104: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 105: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 106: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 107: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 108: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 109: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 110: consort.command.v1.Value
-	(*BeginUpload)(nil),             // 111: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),            // 112: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),            // 113: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),          // 114: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 115: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 116: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 117: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 118: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 119: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 120: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 121: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 122: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 123: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 124: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 125: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 126: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 127: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 128: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 129: consort.command.v1.RowOfSweep.Source
+	(*Stop)(nil),                    // 70: consort.command.v1.Stop
+	(*Checkpoint)(nil),              // 71: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                // 72: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 73: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 74: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 75: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 76: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                // 77: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 78: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 79: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 80: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 81: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 82: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 83: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 84: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 85: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 86: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 87: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 88: consort.command.v1.Names
+	(*SaveUser)(nil),                // 89: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 90: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 91: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 92: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 93: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 94: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 95: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 96: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 97: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 98: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 99: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 100: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 101: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 102: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 103: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 104: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 105: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 106: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 107: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 108: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 109: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 110: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 111: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 112: consort.command.v1.Value
+	(*BeginUpload)(nil),             // 113: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),            // 114: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),            // 115: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),          // 116: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 117: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 118: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 119: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 120: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 121: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 122: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 123: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 124: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 125: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 126: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 127: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 128: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 129: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 130: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 131: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -12106,70 +12259,70 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	64,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
 	68,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
 	69,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	71,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	73,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
 	54,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	72,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	73,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	74,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	76,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	77,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	78,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	79,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	80,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	81,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	82,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	83,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	74,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	75,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	76,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	78,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	79,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	80,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	81,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	82,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	83,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	84,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	85,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
 	67,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	111, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	112, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	113, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	84,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	85,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	87,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	88,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	89,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	90,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	92,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	93,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	97,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	98,  // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	99,  // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	96,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	105, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	106, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	107, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	94,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	95,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	100, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	101, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	103, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	104, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	108, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	109, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	113, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	114, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	115, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	86,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	87,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	89,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	90,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	91,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	92,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	94,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	95,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	99,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	100, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	101, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	98,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	107, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	108, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	109, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	96,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	97,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	102, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	103, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	105, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	106, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	110, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	111, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
 	31,  // 69: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	32,  // 70: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	114, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	115, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	116, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	117, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	118, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	119, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	116, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	117, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	118, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	119, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	120, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	121, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
 	51,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
 	52,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	91,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	121, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	124, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	126, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	93,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	123, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	126, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	128, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	19,  // 83: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
 	39,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
 	40,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 86: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	125, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	127, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	12,  // 88: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 89: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 90: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
@@ -12188,7 +12341,7 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	35,  // 103: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
 	37,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
 	41,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	120, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	122, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	28,  // 107: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	29,  // 108: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	35,  // 109: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
@@ -12205,49 +12358,52 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	66,  // 120: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
 	4,   // 121: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
 	63,  // 122: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	70,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	72,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
 	61,  // 124: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
 	58,  // 125: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
 	61,  // 126: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
 	58,  // 127: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	70,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	36,  // 129: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	65,  // 130: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	110, // 131: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	61,  // 132: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	58,  // 133: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	70,  // 134: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	75,  // 135: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	42,  // 136: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	86,  // 137: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	86,  // 138: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 139: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	102, // 140: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 141: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 142: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	63,  // 143: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	63,  // 144: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	63,  // 145: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 146: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	105, // 147: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	128, // 148: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	42,  // 149: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	129, // 150: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	122, // 151: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	42,  // 152: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	56,  // 153: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	65,  // 154: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	123, // 155: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	63,  // 156: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	123, // 157: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 158: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	127, // 159: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	90,  // 160: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	161, // [161:161] is the sub-list for method output_type
-	161, // [161:161] is the sub-list for method input_type
-	161, // [161:161] is the sub-list for extension type_name
-	161, // [161:161] is the sub-list for extension extendee
-	0,   // [0:161] is the sub-list for field type_name
+	72,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	70,  // 129: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 130: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	72,  // 131: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	71,  // 132: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	65,  // 133: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	112, // 134: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 135: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 136: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 137: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 138: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 139: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	88,  // 140: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	88,  // 141: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 142: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	104, // 143: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 144: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 145: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	63,  // 146: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	63,  // 147: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	63,  // 148: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 149: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	107, // 150: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	130, // 151: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 152: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	131, // 153: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	124, // 154: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 155: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 156: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 157: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	125, // 158: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 159: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	125, // 160: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 161: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	129, // 162: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 163: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	164, // [164:164] is the sub-list for method output_type
+	164, // [164:164] is the sub-list for method input_type
+	164, // [164:164] is the sub-list for extension type_name
+	164, // [164:164] is the sub-list for extension extendee
+	0,   // [0:164] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -12346,17 +12502,17 @@ func file_coordinator_command_command_proto_init() {
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[79].OneofWrappers = []any{}
 	file_coordinator_command_command_proto_msgTypes[81].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[107].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[108].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[109].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[110].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   122,
+			NumMessages:   124,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

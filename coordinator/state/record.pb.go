@@ -457,7 +457,7 @@ type Job struct {
 	MaxRetentionSeconds int64                  `protobuf:"varint,24,opt,name=max_retention_seconds,json=maxRetentionSeconds,proto3" json:"max_retention_seconds,omitempty"`
 	FailedAttempts      int32                  `protobuf:"varint,25,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"` // that count against retry.max
 	PurgedEpoch         uint64                 `protobuf:"varint,28,opt,name=purged_epoch,json=purgedEpoch,proto3" json:"purged_epoch,omitempty"`          // the staged manifests up to this attempt are removed,
-	// except that of results_epoch
+	// except those of results_epoch and checkpoint
 	HasSecrets bool   `protobuf:"varint,29,opt,name=has_secrets,json=hasSecrets,proto3" json:"has_secrets,omitempty"` // the job has references to files of secret parameters, until it ends
 	Request    []byte `protobuf:"bytes,30,opt,name=request,proto3" json:"request,omitempty"`                          // RequestDigest, set when the job completes; empty if the results cannot be reused
 	ReusedFrom string `protobuf:"bytes,31,opt,name=reused_from,json=reusedFrom,proto3" json:"reused_from,omitempty"`  // the job whose results were copied. Such a job has no attempt: epoch is 0,
@@ -481,21 +481,26 @@ type Job struct {
 	FailedSites      []string `protobuf:"bytes,73,rep,name=failed_sites,json=failedSites,proto3" json:"failed_sites,omitempty"`      // where an attempt failed because of the site; the last 10, the newest last
 	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 5
 	// These are from level 6.
-	Waiting       bool                  `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
-	Awaits        []string              `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
-	ReuseLater    bool                  `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
-	SourcesReadUs int64                 `protobuf:"varint,153,opt,name=sources_read_us,json=sourcesReadUs,proto3" json:"sources_read_us,omitempty"` // ResolveJob.read_us: a sweep that has got work since may have other rows
-	Sweep         string                `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // id of the sweep, if the job is or was that of a row
-	RowIndex      uint32                `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
-	Row           string                `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
-	Replaces      string                `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
-	ReplacedBy    string                `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
-	FailedBy      string                `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`             // the job or sweep whose failure is the only reason why this job is in ERROR
-	SharedAlone   bool                  `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"`   // it has got readers that its sweep may not have
-	Former        *Former               `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                 // only of an imported job; from level 8
-	RaisedMemory  *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // for its next attempts; from level 11
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Waiting       bool     `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
+	Awaits        []string `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
+	ReuseLater    bool     `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
+	SourcesReadUs int64    `protobuf:"varint,153,opt,name=sources_read_us,json=sourcesReadUs,proto3" json:"sources_read_us,omitempty"` // ResolveJob.read_us: a sweep that has got work since may have other rows
+	Sweep         string   `protobuf:"bytes,170,opt,name=sweep,proto3" json:"sweep,omitempty"`                                         // id of the sweep, if the job is or was that of a row
+	RowIndex      uint32   `protobuf:"varint,171,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`
+	Row           string   `protobuf:"bytes,172,opt,name=row,proto3" json:"row,omitempty"`           // name of the row
+	Replaces      string   `protobuf:"bytes,173,opt,name=replaces,proto3" json:"replaces,omitempty"` // the job in whose place this one was created
+	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
+	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
+	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
+	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 8
+	// These are from level 11, for a job with checkpoints.
+	Checkpoint     *command.Checkpoint   `protobuf:"bytes,400,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // from which the next attempt continues; absent when the job has ended
+	StoppedParts   int32                 `protobuf:"varint,401,opt,name=stopped_parts,json=stoppedParts,proto3" json:"stopped_parts,omitempty"`
+	StoppedPartsMs int64                 `protobuf:"varint,402,opt,name=stopped_parts_ms,json=stoppedPartsMs,proto3" json:"stopped_parts_ms,omitempty"` // for how long their code ran
+	FruitlessParts int32                 `protobuf:"varint,403,opt,name=fruitless_parts,json=fruitlessParts,proto3" json:"fruitless_parts,omitempty"`   // in a row that left no new checkpoint
+	RaisedMemory   *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`          // for its next attempts; from level 11
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -939,6 +944,34 @@ func (x *Job) GetFormer() *Former {
 		return x.Former
 	}
 	return nil
+}
+
+func (x *Job) GetCheckpoint() *command.Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *Job) GetStoppedParts() int32 {
+	if x != nil {
+		return x.StoppedParts
+	}
+	return 0
+}
+
+func (x *Job) GetStoppedPartsMs() int64 {
+	if x != nil {
+		return x.StoppedPartsMs
+	}
+	return 0
+}
+
+func (x *Job) GetFruitlessParts() int32 {
+	if x != nil {
+		return x.FruitlessParts
+	}
+	return 0
 }
 
 func (x *Job) GetRaisedMemory() *command.RaisedMemory {
@@ -1491,26 +1524,30 @@ type Attempt struct {
 	Site         string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
 	WorkFolderId string                 `protobuf:"bytes,4,opt,name=work_folder_id,json=workFolderId,proto3" json:"work_folder_id,omitempty"` // of the site, at the time of the lease
 	State        string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                     // open: leased staging submitted running suspended uploading
-	// ended: committed failed lost cancelled returned
-	Cancelling    bool                  `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
-	LeasedUs      int64                 `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
-	RunningUs     int64                 `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
-	ClosedUs      int64                 `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
-	Facts         *command.Facts        `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
-	Class         string                `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
-	Message       string                `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Parts         int32                 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                   // of the manifest, staged so far
-	Fragment      uint64                `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                             // number of the site's fragment, 0 if there is none
-	MayResume     bool                  `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`          // lost because its site did not report
-	QueuedUs      int64                 `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`             // since when the job was in the queue
-	ClockUs       int64                 `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                // cluster time minus the site's time, as far as the site's reports show it
-	CoreSeconds   int64                 `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`    // that were counted for the owner so far; see Usage
-	RaisedMemory  *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // of the job, at the time of the lease
-	Counted       *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                               // these from level 9
-	Energy        *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                 // of the site, at the time of the lease
-	TestOutcome   string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`    // failed or differs, if the code's test had that outcome there at the lease
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// ended: committed failed lost cancelled returned stopped
+	Cancelling     bool                  `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
+	LeasedUs       int64                 `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
+	RunningUs      int64                 `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
+	ClosedUs       int64                 `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
+	Facts          *command.Facts        `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
+	Class          string                `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
+	Message        string                `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Parts          int32                 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                            // of the manifest, staged so far
+	Fragment       uint64                `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                                      // number of the site's fragment, 0 if there is none
+	MayResume      bool                  `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`                   // lost because its site did not report
+	QueuedUs       int64                 `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`                      // since when the job was in the queue
+	ClockUs        int64                 `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                         // cluster time minus the site's time, as far as the site's reports show it
+	CoreSeconds    int64                 `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // that were counted for the owner so far; see Usage
+	Part           int32                 `protobuf:"varint,400,opt,name=part,proto3" json:"part,omitempty"`                                             // from 1; 0 until an attempt of the job is stopped. These are from level 11
+	Continues      uint64                `protobuf:"varint,401,opt,name=continues,proto3" json:"continues,omitempty"`                                   // the attempt whose checkpoint it got
+	EarlierPartsMs int64                 `protobuf:"varint,402,opt,name=earlier_parts_ms,json=earlierPartsMs,proto3" json:"earlier_parts_ms,omitempty"` // of the run limit that were over when it began
+	Checkpoint     *command.Checkpoint   `protobuf:"bytes,403,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                  // that it has left, if that was new
+	RaisedMemory   *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`          // of the job, at the time of the lease
+	Counted        *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                                        // these from level 9
+	Energy         *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                          // of the site, at the time of the lease
+	TestOutcome    string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`             // failed or differs, if the code's test had that outcome there at the lease
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Attempt) Reset() {
@@ -1667,6 +1704,34 @@ func (x *Attempt) GetCoreSeconds() int64 {
 		return x.CoreSeconds
 	}
 	return 0
+}
+
+func (x *Attempt) GetPart() int32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *Attempt) GetContinues() uint64 {
+	if x != nil {
+		return x.Continues
+	}
+	return 0
+}
+
+func (x *Attempt) GetEarlierPartsMs() int64 {
+	if x != nil {
+		return x.EarlierPartsMs
+	}
+	return 0
+}
+
+func (x *Attempt) GetCheckpoint() *command.Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
 }
 
 func (x *Attempt) GetRaisedMemory() *command.RaisedMemory {
@@ -5248,7 +5313,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xcb\x0f\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x87\x11\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5323,7 +5388,13 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"replacedBy\x12\x1c\n" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
 	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAlone\x121\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06former\x12F\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06former\x12?\n" +
+	"\n" +
+	"checkpoint\x18\x90\x03 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\x12$\n" +
+	"\rstopped_parts\x18\x91\x03 \x01(\x05R\fstoppedParts\x12)\n" +
+	"\x10stopped_parts_ms\x18\x92\x03 \x01(\x03R\x0estoppedPartsMs\x12(\n" +
+	"\x0ffruitless_parts\x18\x93\x03 \x01(\x05R\x0efruitlessParts\x12F\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -5369,7 +5440,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\xe7\x05\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x87\a\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5392,7 +5463,13 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"may_resume\x18\x10 \x01(\bR\tmayResume\x12\x1b\n" +
 	"\tqueued_us\x18\x11 \x01(\x03R\bqueuedUs\x12\x19\n" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
-	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x12F\n" +
+	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x12\x13\n" +
+	"\x04part\x18\x90\x03 \x01(\x05R\x04part\x12\x1d\n" +
+	"\tcontinues\x18\x91\x03 \x01(\x04R\tcontinues\x12)\n" +
+	"\x10earlier_parts_ms\x18\x92\x03 \x01(\x03R\x0eearlierPartsMs\x12?\n" +
+	"\n" +
+	"checkpoint\x18\x93\x03 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\x12F\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x127\n" +
 	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
 	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
@@ -5834,27 +5911,28 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.FeatureLevel)(nil),            // 55: consort.command.v1.FeatureLevel
 	(*command.Node)(nil),                    // 56: consort.command.v1.Node
 	(*command.Comparison)(nil),              // 57: consort.command.v1.Comparison
-	(*command.RaisedMemory)(nil),            // 58: consort.command.v1.RaisedMemory
-	(*command.Input)(nil),                   // 59: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 60: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 61: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 62: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 63: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 64: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 65: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 66: consort.command.v1.Energy
-	(*command.File)(nil),                    // 67: consort.command.v1.File
-	(*command.Output)(nil),                  // 68: consort.command.v1.Output
-	(*command.Value)(nil),                   // 69: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 70: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 71: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 72: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 73: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 74: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 75: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 76: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 77: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 78: consort.command.v1.ShareJob
+	(*command.Checkpoint)(nil),              // 58: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 59: consort.command.v1.RaisedMemory
+	(*command.Input)(nil),                   // 60: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 61: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 62: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 63: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 64: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 65: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 66: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 67: consort.command.v1.Energy
+	(*command.File)(nil),                    // 68: consort.command.v1.File
+	(*command.Output)(nil),                  // 69: consort.command.v1.Output
+	(*command.Value)(nil),                   // 70: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 71: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 72: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 73: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 74: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 75: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 76: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 77: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 78: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 79: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	55, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -5864,55 +5942,57 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	48, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	58, // 7: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	59, // 8: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	60, // 9: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	59, // 10: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	61, // 11: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	62, // 12: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	14, // 13: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	63, // 14: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	59, // 15: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	64, // 16: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	59, // 17: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	65, // 18: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	58, // 19: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	16, // 20: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	66, // 21: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	67, // 22: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	68, // 23: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	69, // 24: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	70, // 25: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	60, // 26: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	71, // 27: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 28: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	66, // 29: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	72, // 30: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	31, // 31: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	31, // 32: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	31, // 33: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	73, // 34: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	74, // 35: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 36: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	39, // 37: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	41, // 38: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	75, // 39: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	76, // 40: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 41: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	44, // 42: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	77, // 43: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	49, // 44: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	67, // 45: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	52, // 46: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	53, // 47: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	48, // 48: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	58, // 49: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
-	78, // 50: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	58, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	59, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	60, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	61, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	60, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	62, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	63, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	14, // 14: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	64, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	60, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	65, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	60, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	66, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	58, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	59, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	16, // 22: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	67, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	68, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	69, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	70, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	71, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	61, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	72, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 30: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	67, // 31: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	73, // 32: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	31, // 33: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	31, // 34: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	31, // 35: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	74, // 36: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	75, // 37: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 38: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	39, // 39: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	41, // 40: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	76, // 41: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	77, // 42: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 43: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	44, // 44: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	78, // 45: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	49, // 46: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	68, // 47: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	52, // 48: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	53, // 49: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	48, // 50: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	59, // 51: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79, // 52: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }

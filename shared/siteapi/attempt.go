@@ -189,7 +189,7 @@ type CommitRequest struct {
 }
 
 // FailRequest ends an attempt without complete results. The manifest lists the declared outputs that exist; Parts and
-// Hash are as in CommitRequest, and empty if there are none.
+// Hash are as in CommitRequest, and empty if there are none. With definition.ClassStopped, it lists the checkpoint.
 type FailRequest struct {
 	Class   definition.Class `json:"class"`
 	Message string           `json:"message"`
