@@ -52,6 +52,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	job.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
+	downtimeCheck := a.downtimeChecks()
 
 	for {
 		seen := job.Verdict()
@@ -69,6 +70,10 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		case <-a.wake:
 		case <-a.watched:
 			logs.start()
+		case <-downtimeCheck:
+			if a.stopBeforeDowntime() {
+				downtimeCheck = nil
+			}
 		case <-contactCheck.C: // not after each wake, since a cancel causes one
 			again, err := a.endWithoutContact()
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/cause"
 	"consort/agent/batch"
@@ -20,6 +21,8 @@ type Failure struct {
 	Message string           `json:"message"`
 	// Only with ClassLost: another work folder of the site may have the files.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	// Only with ClassStopped: the code has saved its state.
+	HasCheckpoint bool `json:"hasCheckpoint,omitempty"`
 
 	cause error // in this process only; may be nil
 }
@@ -76,10 +79,14 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
 	end.Reason = a.general(end.Reason)
+	if err := a.endOfPart(end, d); err != nil {
+		return err
+	}
 
 	switch end.Cause {
 	case batch.OverRunLimit:
-		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", a.runLimit())
+		whole := time.Duration(a.lease.EarlierSeconds+a.lease.RunLimitSeconds) * time.Second
+		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", whole)
 	case batch.Cancelled:
 		if failure := a.endedByAgent(); failure != nil {
 			return failure

@@ -38,6 +38,7 @@ type entryData struct {
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
+	Part          part              `json:"part,omitzero"`
 }
 
 func (a *Attempt) stage() journal.Stage {

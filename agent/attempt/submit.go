@@ -67,7 +67,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		reports.report("staging", facts)
 	})
 	if a.rt.Submitted != nil {
-		a.rt.Submitted(&a.lease, a.data.Placement, err)
+		asked := a.lease
+		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
+		a.rt.Submitted(&asked, a.data.Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
 		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
@@ -169,6 +171,6 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
-		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork,
+		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 	}
 }

@@ -55,6 +55,9 @@ type Spec struct {
 	CacheDir string
 	// CutNetwork asks a sandbox for a network that has only the loopback interface.
 	CutNetwork bool `json:",omitempty"`
+	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get
+	// the signals of the batch system, and its wall time begins with it.
+	HasCheckpoint bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit

@@ -32,11 +32,23 @@ end_code() {
 	for process in $found; do kill -s "$1" "${process#/proc/}"; done
 }
 
+# pass_notice SIGNAL: asks the program to save its state. A preemption may signal only the tasks, and not the wrapper.
+pass_notice() {
+	[ "$1" != TERM ] || cause=signal
+	has_failed_task || [ -e "$dir/notice" ] || echo batch-system >"$dir/notice"
+	forward "$notice_signal"
+}
+
 after_start() {
 	if [ -n "$consort_keeper" ]; then
 		exec <"$consort_words"
 		rm -f "$consort_words" "$consort_words.pipe"
 		stderr=/proc/$consort_keeper/fd/0
+	fi
+	notice_signal=@NOTICE@
+	if [ -n "$notice_signal" ]; then
+		trap 'pass_notice USR1' USR1
+		trap 'pass_notice TERM' TERM
 	fi
 	if [ -n "${APPTAINER_CONTAINER:-}" ] && has_failed_task; then forward TERM; fi
 

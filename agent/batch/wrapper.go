@@ -73,6 +73,8 @@ type Program struct {
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
+	// Notice is set for a code with checkpoints. RunLimit is then that of this part.
+	Notice Notice
 
 	// HasTasks is whether Args start an MPI launcher, which runs the command of a Task.
 	HasTasks bool
@@ -217,9 +219,10 @@ func (p Program) script(dir string) string {
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@SESSION@", p.newSession(), "@LIMIT@", limitScript(p.RunLimit), "@SIGNALS@", signalsText,
+		"@SESSION@", p.newSession(), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
+		"@SIGNALS@", signalsText+p.noticeScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
-		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.Args),
+		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.command()),
 	).Replace(wrapperText)
 }
 

@@ -21,6 +21,7 @@ pid=
 caught=
 cause=- # what ended the code, if it did not end by itself
 watcher=
+notifier=
 spent=0 # seconds of the run limit that are over when the code starts
 has_tasks=
 srun=@SRUN@
@@ -134,6 +135,7 @@ pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
 await_code
+[ -z "$notifier" ] || kill "$notifier" 2>/dev/null
 [ -z "$has_tasks" ] || read_task_status
 
 in_time=yes

@@ -54,6 +54,9 @@ func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 
 // Fail ends an attempt that did not complete.
 func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
+	if r.Class == definition.ClassStopped {
+		return s.stop(ctx, a, r)
+	}
 	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
 		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
 			return &command.FailAttempt{

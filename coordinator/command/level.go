@@ -41,6 +41,8 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesCheckpoints():
+		return LevelLongJobs
 	case c.usesStays():
 		return LevelData
 	case c.GetBeginUpload() != nil, c.GetFinishUpload() != nil, c.GetRemoveUpload() != nil:
@@ -86,6 +88,12 @@ func (c *Command) usesPortals() bool {
 	return c.GetAddApplicationUser() != nil || len(c.GetAddToken().GetCodes()) > 0 ||
 		session.GetMethod() == LoginByPortal || session.GetOrigin() != "" || len(session.GetCodes()) > 0 ||
 		c.GetRecordLogin().GetMethod() == LoginByPortal
+}
+
+// usesCheckpoints reports whether a command is about a job that can run in parts.
+func (c *Command) usesCheckpoints() bool {
+	resources := cmp.Or(c.GetCreateJob().GetResources(), c.GetUpdateJob().GetResources())
+	return c.GetFailAttempt().GetStop() != nil || resources.GetShortestPartSeconds() > 0
 }
 
 // usesSums reports whether a command is about the sums of use, budgets or energy.

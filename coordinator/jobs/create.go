@@ -363,6 +363,7 @@ func resources(d *definition.Definition, r definition.Resources, values definiti
 	all := &command.Resources{
 		Nodes: int32(r.Nodes), Tasks: int32(r.Tasks), Cores: int32(r.Cores), Gpus: int32(r.GPUs),
 		MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
+		ShortestPartSeconds: int64(d.ShortestPart().Seconds()),
 	}
 	all.Features = shape.Features(d, values, all)
 	return all

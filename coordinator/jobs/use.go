@@ -117,6 +117,7 @@ func readUse(v *state.View, completed []*state.Job) ([]usedJob, error) {
 		if job.seconds > 0 {
 			job.cores = measured.GetCpuSeconds() / job.seconds
 		}
+		job.seconds += float64(a.EarlierPartsMs) / 1000
 		used = append(used, job)
 	}
 	return used, nil

@@ -202,6 +202,10 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 		if reported.GetUsage() != nil {
 			attempt.CPUSeconds, attempt.WallSeconds = &reported.Usage.CpuSeconds, &reported.Usage.WallSeconds
 		}
+		attempt.Continues = a.Continues
+		if c := a.Checkpoint; c != nil {
+			attempt.Checkpoint = &prov.Checkpoint{SHA256: c.Sha256, Size: c.Size, Files: c.Files}
+		}
 		if a.Class != "" {
 			attempt.Error = &prov.Failure{Class: a.Class, Message: a.Message}
 		}
@@ -220,7 +224,7 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 // outcomeOf returns the state of an attempt that has ended, and "" before.
 func outcomeOf(state string) string {
 	switch state {
-	case "committed", "failed", "lost", "cancelled":
+	case "committed", "failed", "lost", "cancelled", "stopped":
 		return state
 	}
 	return ""

@@ -23,6 +23,7 @@ const (
 	AttemptLost      = "lost"
 	AttemptCancelled = "cancelled"
 	AttemptReturned  = "returned" // its code never started
+	AttemptStopped   = "stopped"  // a part of a job with checkpoints
 )
 
 // progressOf orders the open states. An attempt never goes back, but running and suspended may alternate.
@@ -203,6 +204,8 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	ended, find := AttemptFailed, t.findOrResumeAttempt
 	if definition.Class(c.Class) == definition.ClassLost {
 		ended, find = AttemptLost, t.findAttempt
+	} else if c.Stop != nil {
+		ended = AttemptStopped
 	}
 	j, a, refusal := find(c.Job, c.Epoch, c.Site)
 	if refusal != nil {
@@ -220,6 +223,9 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	if c.RetryAfterSeconds < 0 {
 		return refuseJob(j, command.Result_INVALID, "the delay before a retry is negative")
 	}
+	if refusal := t.checkStop(j, a, c.Stop); refusal != nil {
+		return refusal
+	}
 	if c.Incomplete != nil {
 		if refusal := t.checkManifest(j, a, c.Incomplete); refusal != nil {
 			return refusal
@@ -231,6 +237,8 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	a.Class, a.Message, a.MayResume = command.Clip(c.Class, maxReason), command.Clip(c.Message, maxReason), c.MayResume
 	if a.Cancelling || isFinal(j) {
 		ended = AttemptCancelled
+	} else if ended == AttemptStopped {
+		t.stopPart(after, a, c.Stop.Checkpoint)
 	} else {
 		t.retryHoldOrEnd(after, c)
 	}

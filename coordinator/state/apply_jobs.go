@@ -409,6 +409,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	adopt(after)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
+	after.FruitlessParts = 0
 	t.awaitInputs(after, t.spec(j.Id))
 	if refusal := t.checkUsage(before, after, 0); refusal != nil {
 		return refusal
@@ -456,6 +457,7 @@ func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, command.Clip(reason, maxReason), 0
 	j.Waiting = false
 	t.keepResults(j)
+	t.dropCheckpoint(j)
 	if !j.HasSecrets {
 		return
 	}

@@ -59,6 +59,7 @@ type Definition struct {
 	Duration    DurationRange `toml:"duration" json:"duration"`
 	Retention   DurationRange `toml:"retention" json:"retention"`
 	Retry       Retry         `toml:"retry" json:"retry"`
+	Checkpoint  *Checkpoint   `toml:"checkpoint" json:"checkpoint,omitempty"`
 	Parameters  []Parameter   `toml:"-" json:"parameters"`
 	Inputs      []Input       `toml:"-" json:"inputs"`
 	Run         Run           `toml:"-" json:"run"`

@@ -34,6 +34,9 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.Checkpoint != nil {
+		return LevelCheckpoints
+	}
 	if d.needsData() || d.namesS3() {
 		return LevelData
 	}

@@ -100,7 +100,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 99; keys != want {
+	if want := 100; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

@@ -63,6 +63,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkFieldNames(d)
 	l.checkRun(d)
 	l.checkOutputs(d)
+	l.checkCheckpoint(d)
 	l.checkPathConflicts(d)
 	l.checkSpellings(d)
 	l.checkOpus(d)

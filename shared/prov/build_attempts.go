@@ -14,10 +14,26 @@ func (b *builder) addAttempts() {
 		b.addPartOf(id, b.jobID)
 		b.addOperators(id, a)
 		b.addSoftware(id, a)
-		if !previous.IsZero() {
+		b.addCheckpoints(id, a)
+		if !previous.IsZero() && previous != AttemptID(b.job.ID, a.Continues) {
 			b.add(Statement{Kind: Communication, Refs: []QName{id, previous}, Attrs: ofType(typeRetryOf)})
 		}
 		previous = id
+	}
+}
+
+// addCheckpoints links the parts of a job: an attempt uses the checkpoint that an earlier one has generated.
+func (b *builder) addCheckpoints(id QName, a *Attempt) {
+	if a.Continues > 0 {
+		b.addRelation(Usage, id, checkpointID(b.job.ID, a.Continues))
+		b.add(Statement{Kind: Communication, Refs: []QName{id, AttemptID(b.job.ID, a.Continues)}, Attrs: ofType(typeContinues)})
+	}
+	if c := a.Checkpoint; c != nil {
+		l := ofType(typeCheckpoint)
+		l.addText(nameLabel, "checkpoint of attempt "+strconv.FormatUint(a.Epoch, 10))
+		l.addPositive(fedTerm("files"), c.Files)
+		b.addFileEntity(checkpointID(b.job.ID, a.Epoch), l, "", c.SHA256, &c.Size)
+		b.addRelation(Generation, checkpointID(b.job.ID, a.Epoch), id)
 	}
 }
 

@@ -231,7 +231,7 @@ type FragmentPayload struct {
 	Job          string    `json:"job"`
 	Epoch        uint64    `json:"epoch"`
 	Digest       string    `json:"digest"`         // of the definition that ran
-	Outcome      string    `json:"outcome"`        // committed, failed or cancelled
+	Outcome      string    `json:"outcome"`        // committed, failed, cancelled or stopped
 	Argv         []string  `json:"argv,omitempty"` // without secrets
 	Inputs       []File    `json:"inputs,omitempty"`
 	ManifestHash string    `json:"manifestHash,omitempty"`

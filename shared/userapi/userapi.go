@@ -54,6 +54,8 @@ type Job struct {
 
 	FormerID      string `json:"formerId,omitempty"`      // of an imported job, in the system that it comes from
 	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
+
+	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 }
 
 // Settings returns the settings that the job has.
@@ -107,7 +109,7 @@ type JobList struct {
 
 // Error is the reason why a job or an attempt failed.
 type Error struct {
-	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential
+	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential, stopped
 	Class   string `json:"class"`
 	Message string `json:"message"`
 }
@@ -202,6 +204,21 @@ type Attempt struct {
 	MaxRSSBytes int64     `json:"maxRssBytes,omitempty"` // peak memory of the largest process
 
 	Logs []StoredLog `json:"logs,omitempty"` // when the attempt has ended
+
+	// Part is the number of the part, from 1, in a job of which an attempt was stopped to be continued.
+	Part           int         `json:"part,omitempty"`
+	Continues      uint64      `json:"continues,omitempty"`      // epoch of the attempt whose checkpoint it got
+	EarlierSeconds float64     `json:"earlierSeconds,omitempty"` // of the run limit, used by the parts before it
+	Stopped        string      `json:"stopped,omitempty"`        // why, if its state is stopped
+	Checkpoint     *Checkpoint `json:"checkpoint,omitempty"`     // that it has left, if that was new
+}
+
+// Checkpoint describes the files in which a code has saved its state.
+type Checkpoint struct {
+	Epoch  uint64 `json:"epoch"`  // of the attempt that has left it
+	SHA256 string `json:"sha256"` // of the list of its files, as for a collection
+	Size   int64  `json:"size"`   // of all files
+	Files  int64  `json:"files"`
 }
 
 // StoredLog has the sizes in bytes of stdout or stderr. The middle of a log that is too long is not stored.

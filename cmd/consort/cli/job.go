@@ -167,6 +167,7 @@ func (a *App) printJob(j *userapi.Job) error {
 		a.printSection("Parameters", []string{"NAME", "ORIGIN", "UNIT", "VALUE"}, parameterRows(j.Parameters)),
 		a.printSection("Inputs", []string{"NAME", "SOURCE", "SIZE", "SHA-256", "FROM"}, inputRows(j.Inputs)),
 		a.printSection("Attempts", []string{"NO", "SITE", "STATE", "BATCH JOB", "NODE", "EXIT"}, attemptRows(j.Attempts)),
+		a.printSection("Parts", partHeading, partRows(j.Attempts)),
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
 			stageRows(j.Attempts)),
 		a.printSection(results, resultHeading, resultRows(j.Results)),

@@ -27,7 +27,7 @@ func resourceRows(j *userapi.Job) [][]string {
 		memory += " per node"
 	}
 	rows := [][]string{
-		{"wall time", limit, secondsText(used.WallSeconds)},
+		{"wall time", limit, secondsText(used.EarlierSeconds + used.WallSeconds)},
 		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), coresText(&used)},
 		{"memory", memory, sizeText(used.MaxRSSBytes)},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},
