@@ -32,6 +32,9 @@ func (a *Attempt) submit(ctx context.Context) error {
 		d.Facts.BatchID = id
 		d.Facts.Submitted = now()
 	})
+	if id == a.batchName() { // as in the local batch system
+		return err
+	}
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
 }

@@ -30,7 +30,7 @@ const (
 	// could not start. It has no output of the code.
 	LogFile = "batch.log"
 
-	endedFile = "exit.new" // the first name of ExitFile, when the code has ended
+	endedFile = "exit.new" // written when the code has ended; it has the content of an empty ExitFile
 )
 
 // Environment variables that the wrapper sets, even if Program.Env has them. They identify the processes of an
@@ -42,6 +42,10 @@ const (
 
 // IDVariable is the environment variable in which an adapter can give the wrapper the id of its batch job.
 const IDVariable = "CONSORT_BATCH_ID"
+
+// TmpLinkVariable is the environment variable in which an adapter can give the wrapper a short link to the parent of
+// Program.TmpDir. That saves the two processes with which the wrapper makes and removes one.
+const TmpLinkVariable = "CONSORT_TMP_LINK"
 
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
