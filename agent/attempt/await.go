@@ -48,6 +48,9 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	logs := a.newLiveLogs(ctx)
 	defer logs.stop()
 
+	progress := progressSender{a: a}
+	defer progress.stop()
+
 	job := a.batchJob()
 	job.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
@@ -66,6 +69,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}
+		progress.startIfRunning(ctx)
 		select {
 		case <-a.wake:
 		case <-a.watched:

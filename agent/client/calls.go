@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"consort/shared/progress"
 	"consort/shared/siteapi"
 )
 
@@ -82,6 +83,15 @@ func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (si
 	}
 	err = c.call(ctx, r, &answer)
 	return answer, err
+}
+
+// Progress sends once what the code reports about its progress.
+func (c *Client) Progress(ctx context.Context, ref Ref, report progress.Report) error {
+	r, err := jsonRequest(path(ref, "progress"), report, smallTimeout)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, r, new(siteapi.Answer))
 }
 
 // Offsets returns how much of each file a node has, and its hash. See also IsAway.

@@ -64,6 +64,9 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 		}
 		lease = s.makeLease(j, a, spec, d)
 		s.addCredentials(lease)
+		if err := s.checkRaisedMemory(j, a, spec); err != nil {
+			return err
+		}
 		return addCheckpoint(v, j, lease)
 	})
 	return lease, err
@@ -76,7 +79,7 @@ func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d 
 		MaxFiles:   MaxFiles,
 		MaxBytes:   MaxBytes,
 		Created:    time.UnixMicro(j.CreatedUs).UTC(),
-		Resources:  shape.Resources(spec.Resources),
+		Resources:  shape.Resources(spec.ResourcesWith(a.RaisedMemory)),
 	}
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())

@@ -189,7 +189,7 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 	switch {
 	case errors.Is(err, state.ErrNotFound): // the job was deleted just now
 		return nil
-	case errors.Is(err, errStayElsewhere):
+	case errors.Is(err, errStayElsewhere), errors.Is(err, errTooLittleMemory):
 		s.warn("take back a lease", ref, s.takeBack(ctx, ref, err.Error(), false))
 		return nil
 	case errors.As(err, &missing) && unconfirmed:

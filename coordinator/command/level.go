@@ -41,7 +41,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case c.usesCheckpoints():
+	case c.usesCheckpoints(), c.usesMoreMemory():
 		return LevelLongJobs
 	case c.usesStays():
 		return LevelData
@@ -94,6 +94,13 @@ func (c *Command) usesPortals() bool {
 func (c *Command) usesCheckpoints() bool {
 	resources := cmp.Or(c.GetCreateJob().GetResources(), c.GetUpdateJob().GetResources())
 	return c.GetFailAttempt().GetStop() != nil || resources.GetShortestPartSeconds() > 0
+}
+
+// usesMoreMemory reports whether a command is about more memory for a job that was killed for it.
+func (c *Command) usesMoreMemory() bool {
+	chooses := func(job *CreateJob) bool { return job != nil && job.MoreMemory != nil }
+	return c.GetFailAttempt().GetRaisedMemory() != nil || c.GetUpdateJob() != nil && c.GetUpdateJob().MoreMemory != nil ||
+		chooses(c.GetCreateJob()) || slices.ContainsFunc(c.GetStartRows().GetJobs(), chooses)
 }
 
 // usesSums reports whether a command is about the sums of use, budgets or energy.

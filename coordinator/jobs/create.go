@@ -287,6 +287,11 @@ func (s *Service) check(
 			Name: setting.RunLimitField, Why: "the job gets a run limit of " + greatest.Text() + ", the most that the code allows",
 		})
 	}
+	if orZero(r.MoreMemory) && needs.MemoryBytes >= int64(d.Limits.Memory.Max) {
+		out.doubts = append(out.doubts, definition.Problem{
+			Name: setting.MoreMemoryField, Why: "has no effect: the job starts with the most memory that the code allows",
+		})
+	}
 	for v := range values.All() {
 		if !v.Default {
 			out.parameters = append(

@@ -60,6 +60,7 @@ type Config struct {
 	Files       Files
 	Resumable   *resumable.Service
 	Live        *attempts.LiveLogs
+	Progress    *attempts.Progress
 	Definitions *definitions.Service
 	Guard       *auth.Guard
 	Notices     Notices

@@ -193,6 +193,10 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 			Outcome: outcomeOf(a.State), Signal: reported.GetSignal(), Image: reported.GetImage(),
 			MaxRSSBytes: reported.GetUsage().GetMaxRssBytes(), Cores: int32(shape.Resources(j.Spec.Resources).TotalCores()),
 		}
+		if j.RaisedMemory != nil { // the documents of other jobs stay as they were released
+			attempt.MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
+			attempt.MemoryChange = j.Spec.MemoryChange(a.RaisedMemory)
+		}
 		for _, program := range reported.GetSoftware() {
 			attempt.Software = append(attempt.Software, prov.Dependency{Name: program.Name, Version: program.Version})
 		}

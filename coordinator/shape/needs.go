@@ -60,7 +60,8 @@ func Of(v *state.View, job string) (*Needs, error) {
 
 // From returns what a job with this record needs. The job need not exist yet.
 func From(j *state.Job, spec *state.Spec) *Needs {
-	r := Resources(spec.Resources)
+	asked := spec.ResourcesWith(j.RaisedMemory)
+	r := Resources(asked)
 	return &Needs{
 		RunLimit: j.RunLimitLeft(),
 		Wanted:   spec.SiteChoice.GetWanted(),
@@ -70,8 +71,8 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
 		resources: unique.Make(resources{
-			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(spec.Resources.GetFeatures()),
-			shortestPart: spec.Resources.GetShortestPartSeconds(),
+			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
+			shortestPart: asked.GetShortestPartSeconds(),
 		}),
 	}
 }

@@ -194,6 +194,7 @@ func (t *tx) commit(c *command.Commit) *command.Result {
 	if !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
 		after.Request = t.requestDigestOf(after, a.Facts)
 	}
+	t.shareMemoryWithSweep(after)
 	t.endAttempt(after, a, AttemptCommitted)
 	t.saveJob(before, after)
 	return jobResult(after)
@@ -265,6 +266,8 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	case class == definition.ClassRunLimit:
 		t.endJob(j, uws.Aborted, message)
 		j.OverRunLimit = true
+	case c.RaisedMemory != nil:
+		t.retryWithMoreMemory(j, c.RaisedMemory, message)
 	case AllowsRetry(retry, class, j.FailedAttempts):
 		if class != definition.ClassPreempted && class != definition.ClassLost {
 			j.FailedAttempts++

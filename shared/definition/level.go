@@ -34,7 +34,7 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
-	if d.Checkpoint != nil {
+	if d.Checkpoint != nil || d.Retry.MoreMemory != nil {
 		return LevelCheckpoints
 	}
 	if d.needsData() || d.namesS3() {

@@ -199,6 +199,7 @@ func (l *lint) checkRetry(d *Definition) {
 		l.checkEnum(fmt.Sprintf("retry.on[%d]", i), string(c), texts(RetryClasses))
 	}
 	l.checkEnum("retry.lost", d.Retry.Lost, LostPolicies)
+	l.checkMoreMemory(d)
 }
 
 func (l *lint) checkOutputs(d *Definition) {

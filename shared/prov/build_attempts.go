@@ -65,6 +65,8 @@ func (b *builder) addAttempt(id QName, a *Attempt) {
 	l.addTime(fedTerm("endedAt"), a.Ended)
 	l.addText(nameOutcome, a.Outcome)
 	l.addExit(a)
+	l.addPositive(fedTerm("memory"), a.MemoryBytes)
+	l.addText(fedTerm("memoryChange"), a.MemoryChange)
 	l.addFailure(a.Error)
 	l.addText(fedTerm("imageDigest"), a.Image)
 	start, end := b.attemptPeriod(a)

@@ -234,6 +234,10 @@ type Attempt struct {
 	WallSeconds *float64 `json:"wall_seconds,omitempty"`
 	MaxRSSBytes int64    `json:"max_rss,omitempty"`
 	Cores       int32    `json:"cores,omitempty"` // of all tasks together
+	// MemoryBytes is the memory per node that was reserved, and MemoryChange why that is more than the job asked for.
+	// Only jobs whose memory was raised have them.
+	MemoryBytes  int64  `json:"memory,omitempty"`
+	MemoryChange string `json:"memory_change,omitempty"`
 	// Software lists the programs that the site reported for the code.
 	Software []Dependency `json:"software,omitempty"`
 	// Continues is the epoch of the attempt whose checkpoint this one got, and Checkpoint the new one that it has left.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"consort/shared/progress"
 	"consort/shared/xmltext"
 )
 
@@ -97,6 +98,8 @@ type JobInfo struct {
 	SiteUnreachableSince time.Time // set while the site does not answer
 	ResultsIncomplete    bool      // the job failed or was stopped; some results are missing
 	Notes                []string  // what the site left out, renamed, cut or ended
+
+	Progress progress.Report // that the code reports while it runs
 
 	Sweep, Row           string // id of the sweep that has made the job, and the name of its row
 	Replaces, ReplacedBy string // the job in whose place it was created, and the job that has taken its place

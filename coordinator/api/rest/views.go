@@ -26,7 +26,7 @@ func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
 		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
-		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(),
+		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(j)),
 	}
 }
 
@@ -40,6 +40,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.FormerID, view.FormerBatchID = j.Former.GetId(), j.Former.GetBatchId()
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
 	view.Values, view.Checkpoint = j.Returned(), checkpointView(j.Checkpoint)
+	view.RaisedMemoryBytes = j.RaisedMemory.GetBytes()
 	addInputURLs(&view)
 	if j.Failure != nil {
 		view.Error = &userapi.Error{Class: j.Failure.Class, Message: j.Failure.Message}
@@ -52,6 +53,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	stages := state.Stages(j.Job, attempts)
 	for i, a := range attempts {
 		view.Attempts = append(view.Attempts, attemptView(a, stages[i]))
+		view.Attempts[i].MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
 	}
 	return view
 }

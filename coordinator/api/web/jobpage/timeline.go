@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/state"
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/uws"
 )
@@ -191,6 +192,10 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 	b.Details = partFacts(a)
 	if f := a.GetFacts(); f != nil && f.ExitCode != nil {
 		b.Details = append(b.Details, fact{Name: "Exit code", Value: fmt.Sprint(*f.ExitCode)})
+	}
+	if d.RaisedMemory != nil {
+		had := config.Size(d.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes())
+		b.Details = append(b.Details, fact{Name: "Memory", Value: had.Text()})
 	}
 	inNotice := d.phase().Final() && i == len(d.attempts)-1
 	if a.Message != "" && !inNotice {
