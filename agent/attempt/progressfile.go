@@ -8,6 +8,7 @@ import (
 	"consort/agent/journal"
 	"consort/shared/progress"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -62,7 +63,7 @@ func (s *progressSender) run(ctx context.Context) {
 			continue
 		}
 
-		err := s.a.rt.Client.Progress(ctx, s.a.Ref(), last)
+		err := s.a.rt.Client.Progress(ctx, s.a.Ref(), siteapi.ProgressRequest(last))
 		if err != nil { // coordinators of an older version refuse each report
 			s.a.logger.Debug("cannot send the progress of the code", "error", err)
 		}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"consort/shared/progress"
 	"consort/shared/siteapi"
 )
 
@@ -86,7 +85,7 @@ func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (si
 }
 
 // Progress sends once what the code reports about its progress.
-func (c *Client) Progress(ctx context.Context, ref Ref, report progress.Report) error {
+func (c *Client) Progress(ctx context.Context, ref Ref, report siteapi.ProgressRequest) error {
 	r, err := jsonRequest(path(ref, "progress"), report, smallTimeout)
 	if err != nil {
 		return err

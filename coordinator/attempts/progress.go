@@ -132,12 +132,12 @@ func (p *Progress) newsSince(ctx context.Context, after watch.Cursor) (progressN
 }
 
 // StoreProgress receives what the code of an attempt reports about its progress.
-func (s *Service) StoreProgress(ctx context.Context, a Attempt, r progress.Report) (siteapi.Answer, error) {
+func (s *Service) StoreProgress(ctx context.Context, a Attempt, r siteapi.ProgressRequest) (siteapi.Answer, error) {
 	j, _, err := s.openAttempt(ctx, a)
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
 	ref := siteapi.AttemptRef{Job: j.Id, Epoch: j.Epoch}
-	_, err = s.cfg.Progress.storeAtLeader(ctx, attemptProgress{ref, j.Owner, r.Clean()})
+	_, err = s.cfg.Progress.storeAtLeader(ctx, attemptProgress{ref, j.Owner, progress.Report(r).Clean()})
 	return siteapi.Answer{Phase: j.Phase}, err
 }

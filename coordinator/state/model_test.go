@@ -439,7 +439,7 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 		a.state = "cancelled"
 	case class == "run-limit":
 		j.phase = "ABORTED"
-	case class == "preempted":
+	case class == "preempted", c.RaisedMemory != nil:
 		j.phase = "QUEUED"
 	case class == "transfer" && j.failures < 1:
 		j.failures++

@@ -96,7 +96,11 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 	case "fail":
 		class := rapid.SampledFrom([]string{"user", "transfer", "preempted", "quota", "run-limit", "lost", "lost"}).Draw(t,
 			"class")
-		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t),
+		var raised *command.RaisedMemory
+		if class == "user" && rapid.Bool().Draw(t, "killed for memory") {
+			raised = &command.RaisedMemory{Bytes: 1 << 30}
+		}
+		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t), RaisedMemory: raised,
 			Incomplete: drawManifest(t, n), MayResume: class == "lost" && rapid.Bool().Draw(t, "silent")}
 	case "return":
 		return &command.ReturnLease{Job: id, Epoch: epoch, Site: site, Reason: "nothing ran",

@@ -12,6 +12,12 @@ type Report struct {
 	Facts Facts  `json:"facts"`
 }
 
+// ProgressRequest has what the code of a running attempt reports about its progress; see package progress.
+type ProgressRequest struct {
+	Fraction *float64 `json:"fraction,omitempty"` // 0 to 1; absent if the code has written only text
+	Text     string   `json:"text,omitempty"`
+}
+
 // Answer is the response to most requests about an attempt.
 type Answer struct {
 	Phase  string `json:"phase,omitempty"`  // current phase of the job

@@ -7,16 +7,15 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
-	"consort/shared/progress"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
 func sendProgress(t *testing.T, a *coordtest.Attempt, want int, fraction float64, text string) {
 	t.Helper()
-	report := progress.Report{Fraction: &fraction, Text: text}
+	report := siteapi.ProgressRequest{Fraction: &fraction, Text: text}
 	if status, problem := a.Site.Call(a.Path()+"/progress", report, new(siteapi.Answer)); status != want {
-		t.Fatalf("progress %q: status %d, %v; want %d", report, status, problem, want)
+		t.Fatalf("progress %q: status %d, %v; want %d", text, status, problem, want)
 	}
 }
 
