@@ -82,7 +82,7 @@ func TestJobSaysThatMemoryWasRaised(t *testing.T) {
 	if job := w.job(id); job.Resources.MemoryBytes != 1<<30 || job.RaisedMemoryBytes != 2<<30 {
 		t.Errorf("asked for %d bytes and got %d, want 1 and 2 GiB", job.Resources.MemoryBytes, job.RaisedMemoryBytes)
 	}
-	if out := w.bob.want(0, note, "job get", id); !regexp.MustCompile(`USED\n +1 +1 GiB *\n +2 +2 GiB`).MatchString(out) {
+	if out := w.bob.want(0, note, "job get", id); !regexp.MustCompile(`\n1 +1 GiB +-\n2 +2 GiB`).MatchString(out) {
 		t.Errorf("job get lacks the memory of each attempt:\n%s", out)
 	}
 	coordtest.CheckHas(t, b.Open(http.StatusOK, "/jobs/"+id), note,

@@ -71,7 +71,7 @@ func TestProgressThroughAnyNode(t *testing.T) {
 	site.UseNode(nodes[1])
 
 	var job userapi.Job
-	nodes[2].JSON(coordtest.Operator, "/api/v1/jobs/"+id, &job)
+	nodes[2].JSON(coordtest.Operator, "/jobs/"+id, &job)
 	wait := "/api/v1/jobs/" + id + "?wait=50&version=" + strconv.FormatUint(job.Version, 10)
 	answered := make(chan string, 1)
 	go func() {
