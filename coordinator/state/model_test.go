@@ -47,6 +47,9 @@ type modelJob struct {
 	priority  int32
 	first     bool
 
+	hasCheckpoint bool // all checkpoints of a job have the same content
+	fruitless     int
+
 	version uint64 // as compare saw it last
 }
 
@@ -424,12 +427,15 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 	} else {
 		j.resume(a)
 	}
+	if c.Stop != nil {
+		ended = "stopped"
+	}
 	switch {
 	case a.closed && (a.state == ended || a.cancelling):
 		return ok
 	case a.closed:
 		return staleEpoch
-	case partial && !a.staged:
+	case (partial || c.Stop.GetCheckpoint() != nil) && !a.staged:
 		return incomplete
 	}
 	a.closed, a.state, a.silent = true, ended, c.MayResume
@@ -437,6 +443,8 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 	switch {
 	case a.cancelling:
 		a.state = "cancelled"
+	case c.Stop != nil:
+		j.stop(c.Stop.Checkpoint != nil)
 	case class == "run-limit":
 		j.phase = "ABORTED"
 	case class == "preempted", c.RaisedMemory != nil:
@@ -450,6 +458,15 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 		j.phase = "ERROR"
 	}
 	return ok
+}
+
+func (j *modelJob) stop(saved bool) {
+	if j.fruitless++; saved && !j.hasCheckpoint {
+		j.hasCheckpoint, j.fruitless, j.failures = true, 0, 0
+	}
+	if j.phase = "QUEUED"; j.fruitless >= 3 {
+		j.phase = "HELD"
+	}
 }
 
 // agrees reports whether a result is that of the model. After the purge of a deleted job, a repeated command may look
