@@ -25,6 +25,7 @@ type model struct {
 	drained  bool     // the site obs
 	closed   bool     // the definition
 	chains   bool     // the cluster has the level for jobs that wait
+	parts    bool     // and that for checkpoints
 	unleased []string // jobs that the last GrantLeases could not lease
 }
 
@@ -125,7 +126,7 @@ func (m *model) apply(body proto.Message) command.Result_Code {
 				return command.Result_CLOSED
 			}
 			if j.phase != "QUEUED" {
-				j.phase, j.failures, j.wasQueued = "QUEUED", 0, true
+				j.phase, j.failures, j.fruitless, j.wasQueued = "QUEUED", 0, 0, true
 			}
 			return ok
 		})
@@ -500,7 +501,7 @@ func TestModel(t *testing.T) {
 		upgradeAt := n - rapid.IntRange(0, n).Draw(rt, "commands after the upgrade")
 		for i := range n {
 			if i == upgradeAt {
-				nodes.level = command.KnownLevel
+				nodes.level, m.parts = command.KnownLevel, true
 				entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
 			}
 			if rapid.Bool().Draw(rt, "about nodes") {

@@ -94,6 +94,13 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		return &command.Commit{Job: id, Epoch: epoch, Site: site, Manifest: staged(n), Facts: drawFacts(t),
 			Fragment: &command.Fragment{Number: uint64(n)}}
 	case "fail":
+		if m.parts && rapid.Bool().Draw(t, "stopped") {
+			stop := &command.Stop{Manifest: drawManifest(t, n)}
+			if stop.Manifest != nil {
+				stop.Checkpoint = &command.Checkpoint{Epoch: epoch, Sha256: sha("checkpoint"), Size: 2, Files: 2}
+			}
+			return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Facts: drawFacts(t), Stop: stop}
+		}
 		class := rapid.SampledFrom([]string{"user", "transfer", "preempted", "quota", "run-limit", "lost", "lost"}).Draw(t,
 			"class")
 		var raised *command.RaisedMemory

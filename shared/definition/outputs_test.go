@@ -104,7 +104,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 100; keys != want {
+	if want := 101; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

@@ -1,7 +1,9 @@
 package worldtest
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -15,6 +17,7 @@ import (
 	"consort/agent"
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/agent/policy"
+	"consort/shared/backupfile"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/testenv"
@@ -156,6 +159,49 @@ func TestCheckpoints(t *testing.T) {
 		w.consort("job", "abort", job.ID)
 		w.waitForNoProcess(job)
 	})
+
+	t.Run("quota, backup and deletion", func(t *testing.T) {
+		w := all.in(t)
+		usedBytes := func() int64 {
+			usage, err := w.client.Usage(t.Context(), "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return usage.UsedBytes
+		}
+		backup := filepath.Join(t.TempDir(), "backup")
+		w.consort("cluster", "backup", backup)
+		if !backupHas(t, backup, "1\n") {
+			t.Error("the backup does not have the checkpoint of a held job")
+		}
+
+		w.consort("job", "rm", "--yes", held["must catch the signal USR1"].ID) // its outputs may still arrive
+		before := usedBytes()
+		w.consort("job", "rm", "--yes", held["did not end within 2 s"].ID)
+		if freed := before - usedBytes(); freed != 2 {
+			t.Errorf("the deletion of a held job has freed %d bytes of the quota, want the 2 of its checkpoint", freed)
+		}
+	})
+}
+
+// backupHas reports whether a backup has a file with a content.
+func backupHas(t *testing.T, path, content string) (found bool) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	backup, err := backupfile.NewReader(bytes.NewReader(data))
+	if err == nil {
+		_, err = backup.Files(func(_ string, _ int64, file io.Reader) error {
+			text, err := io.ReadAll(file)
+			found = found || string(text) == content
+			return err
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
 }
 
 // TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1.
