@@ -19,6 +19,8 @@ make_pipe() (
 before_start() {
 	consort_started=${CONSORT_STARTED:-} consort_keeper=''
 	unset CONSORT_STARTED
+	consort_notice=@NOTICE@
+	[ "${consort_notice:-USR1}" = USR1 ] || trap '' USR1 # launchers send it to the program too
 	consort_words=$(make_pipe) || return 0
 	keep_words >"$consort_words" <"$consort_words.pipe" &
 	consort_keeper=$!
@@ -36,7 +38,7 @@ end_code() {
 pass_notice() {
 	[ "$1" != TERM ] || cause=signal
 	has_failed_task || [ -e "$dir/notice" ] || echo batch-system >"$dir/notice"
-	forward "$notice_signal"
+	forward "$consort_notice"
 }
 
 after_start() {
@@ -45,8 +47,7 @@ after_start() {
 		rm -f "$consort_words" "$consort_words.pipe"
 		stderr=/proc/$consort_keeper/fd/0
 	fi
-	notice_signal=@NOTICE@
-	if [ -n "$notice_signal" ]; then
+	if [ -n "$consort_notice" ]; then
 		trap 'pass_notice USR1' USR1
 		trap 'pass_notice TERM' TERM
 	fi

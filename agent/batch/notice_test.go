@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// passesUSR1 is a launcher of one task. Like srun and mpirun, it passes USR1 on.
-const passesUSR1 = `"$@" & trap "kill -s USR1 $!" USR1; wait $! || wait $!`
+// passesUSR1 is a launcher of one task. Like srun and mpirun, it passes USR1 on to all processes of the task.
+const passesUSR1 = `setsid "$@" & trap "kill -s USR1 -- -$!" USR1; wait $! || wait $!`
 
 // TestNotice: the code gets its own signal, whatever has caused the notice.
 func TestNotice(t *testing.T) {

@@ -48,7 +48,8 @@ func (t *tx) checkStop(j *Job, a *Attempt, stop *command.Stop) *command.Result {
 // or has used up its run limit.
 func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	_, wallMs := runOf(j, a, t.now)
-	j.StoppedParts, j.StoppedPartsMs = j.StoppedParts+1, j.StoppedPartsMs+wallMs
+	j.StoppedPartsMs += max(wallMs, 1000) // so the run limit also limits the number of parts
+	j.StoppedParts++
 	j.FruitlessParts++
 	a.Part, a.Class = j.StoppedParts, ""
 	switch {

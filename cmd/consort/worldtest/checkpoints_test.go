@@ -245,6 +245,8 @@ func TestRebound(t *testing.T) {
 		cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
 		t.Setenv("SLURM_CONF", cluster.ConfFile)
 		longest, notice, work = 0, 25*time.Second, 35*time.Second
+	} else {
+		t.Parallel()
 	}
 	files := readRecipe(t, notice)
 	integrate := func(steps int) (result string, cpu time.Duration) {
