@@ -25,7 +25,7 @@ type model struct {
 	drained  bool     // the site obs
 	closed   bool     // the definition
 	chains   bool     // the cluster has the level for jobs that wait
-	parts    bool     // and that for checkpoints
+	longJobs bool     // and that for checkpoints and more memory
 	unleased []string // jobs that the last GrantLeases could not lease
 }
 
@@ -501,7 +501,7 @@ func TestModel(t *testing.T) {
 		upgradeAt := n - rapid.IntRange(0, n).Draw(rt, "commands after the upgrade")
 		for i := range n {
 			if i == upgradeAt {
-				nodes.level, m.parts = command.KnownLevel, true
+				nodes.level, m.longJobs = command.KnownLevel, true
 				entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
 			}
 			if rapid.Bool().Draw(rt, "about nodes") {

@@ -94,7 +94,7 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		return &command.Commit{Job: id, Epoch: epoch, Site: site, Manifest: staged(n), Facts: drawFacts(t),
 			Fragment: &command.Fragment{Number: uint64(n)}}
 	case "fail":
-		if m.parts && rapid.Bool().Draw(t, "stopped") {
+		if m.longJobs && rapid.Bool().Draw(t, "stopped") {
 			stop := &command.Stop{Manifest: drawManifest(t, n)}
 			if stop.Manifest != nil {
 				stop.Checkpoint = &command.Checkpoint{Epoch: epoch, Sha256: sha("checkpoint"), Size: 2, Files: 2}
@@ -104,7 +104,7 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		class := rapid.SampledFrom([]string{"user", "transfer", "preempted", "quota", "run-limit", "lost", "lost"}).Draw(t,
 			"class")
 		var raised *command.RaisedMemory
-		if class == "user" && rapid.Bool().Draw(t, "killed for memory") {
+		if m.longJobs && class == "user" && rapid.Bool().Draw(t, "killed for memory") {
 			raised = &command.RaisedMemory{Bytes: 1 << 30}
 		}
 		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t), RaisedMemory: raised,
