@@ -78,6 +78,12 @@ var All = []Setting{
 		typed:  typedRunLimit,
 	},
 	{
+		Field: MoreMemoryField, Flag: "more-memory", Switch: true,
+		Usage: "after a kill for memory, try again with twice as much; `true` or false, if the code is not to decide",
+		Title: "More memory if needed", About: "If the job is killed for memory, it is tried again with twice as much.",
+		access: one(func(v *Values) **bool { return &v.MoreMemory }, parseMoreMemory, strconv.FormatBool),
+	},
+	{
 		Field: DestroyField, Flag: "destruction",
 		Usage: "delete the job's files at this `time`, such as 2031-01-31; earlier if the code does not allow it",
 		Title: "Keep files until", About: "A date, such as 2031-01-31. They are deleted earlier if the code demands it.",
@@ -113,12 +119,6 @@ var All = []Setting{
 		Group:  "sites",
 		access: list(func(v *Values) *[]string { return &v.AvoidSites }),
 		typed:  typedNames,
-	},
-	{
-		Field: MoreMemoryField, Flag: "more-memory", Switch: true,
-		Usage: "after a kill for memory, try again with twice as much; `true` or false, if the code is not to decide",
-		Title: "More memory if needed", About: "If the job is killed for memory, it is tried again with twice as much.",
-		access: one(func(v *Values) **bool { return &v.MoreMemory }, parseMoreMemory, strconv.FormatBool),
 	},
 }
 
