@@ -137,7 +137,7 @@ func writeEnrolment(
 		Servers: []string{strings.TrimRight(cfg.Server, "/")}, Site: answer.Site, Cluster: answer.ClusterID,
 		Key: filepath.Join(dir, "agent.key"), State: filepath.Join(dir, "state"), Policy: enrolled.PolicyFile,
 		Batch: batchTable{System: cfg.Batch.System, Slots: cfg.Batch.Slots, Cores: cfg.Batch.Cores,
-			Memory: config.Size(cfg.Batch.MemoryBytes)},
+			Memory: config.Size(cfg.Batch.MemoryBytes), Pack: cfg.Batch.Pack},
 	}
 	if f.Batch.System == "" {
 		f.Batch.System = systemLocal

@@ -31,6 +31,7 @@ type entryData struct {
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
 	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
 	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
+	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time

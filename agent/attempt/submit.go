@@ -26,11 +26,11 @@ func (a *Attempt) submit(ctx context.Context) error {
 		a.rt.Audit.Submitted(a.auditEvent())
 	}
 
-	id := a.batchJob().Ref().ID
+	id, accepted := a.batchJob().Ref().ID, a.batchJob().Accepted()
 	// If a power cut destroys this entry, the job is found by its name.
 	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(d *entryData) {
 		d.Facts.BatchID = id
-		d.Facts.Submitted = now()
+		d.Facts.Submitted = firstTime(accepted.UTC(), now())
 	})
 	if id == a.batchName() { // as in the local batch system
 		return err
@@ -65,9 +65,12 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 	reports := a.startReports(ctx)
 	defer reports.stop()
 	err := a.batchJob().Submit(ctx, func(reason string) {
-		facts := a.facts()
+		stage, facts := "staging", a.facts()
 		facts.Reason = reason
-		reports.report("staging", facts)
+		if accepted := a.batchJob().Accepted(); !accepted.IsZero() {
+			stage, facts.Submitted, facts.Reason = "submitted", accepted.UTC(), a.rt.Site+": "+reason
+		}
+		reports.report(stage, facts)
 	})
 	if a.rt.Submitted != nil {
 		asked := a.lease
@@ -175,5 +178,6 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
+		OwnBatchJob: a.data.OwnBatchJob,
 	}
 }

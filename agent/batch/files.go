@@ -66,6 +66,7 @@ func (t *Tracker) readFiles(j *Job) {
 		exit = nil
 	}
 	codeEnded := HasEnded(j.spec.Dir)
+	t.readPacked(j, started, exit != nil)
 
 	t.mu.Lock()
 	j.filesRead = begun

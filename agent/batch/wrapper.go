@@ -219,7 +219,7 @@ func (p Program) script(dir string) string {
 	environment := quoteAll(append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch))
 
 	return strings.NewReplacer(
-		"@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
+		"@ID@", idText, "@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
@@ -229,6 +229,9 @@ func (p Program) script(dir string) string {
 		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.command()),
 	).Replace(wrapperText)
 }
+
+//go:embed id.sh
+var idText string
 
 //go:embed signals.sh
 var signalsText string

@@ -26,12 +26,7 @@ spent=0 # seconds of the run limit that are over when the code starts
 has_tasks=
 srun=@SRUN@
 
-# The batch system's id of this job. A second job of the same attempt can be distinguished by it.
-id=${SLURM_JOB_ID:-${PBS_JOBID:--}}
-id=${id%%.*} # without the name of the PBS server
-[ -z "${SLURM_ARRAY_JOB_ID:-}" ] || id=${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID
-id=${CONSORT_BATCH_ID:-$id} # from the adapter of another batch system
-
+@ID@
 # The process number is valid only until the next boot of the machine, so the boot's id is stored with it.
 boot=-
 [ ! -r /proc/sys/kernel/random/boot_id ] || read -r boot </proc/sys/kernel/random/boot_id
@@ -98,14 +93,15 @@ finish() {
 	exit "$1"
 }
 
-# killed_for_memory: whether the kernel has killed a process of this job because the job used too much memory. Slurm
+# count_memory_kills: sets kills to how many processes the kernel has killed because the job used too much memory. Slurm
 # gives each job a control group of its own, which counts this. Its name has the job's id, or from Slurm 26.05 its
-# SLUID: an s and 13 more characters.
-killed_for_memory() {
-	[ -n "${SLURM_JOB_ID:-}" ] || return 1
+# SLUID: an s and 13 more characters. A runner can give each attempt a group.
+count_memory_kills() {
+	kills=0
+	[ -n "${SLURM_JOB_ID:-}${CONSORT_LANE:-}" ] || return 0
 	while IFS=: read -r _ kind group; do
 		case $group in
-		*/job_"$SLURM_JOB_ID"/* | */s[0-9A-F]????????????/step_batch/*) ;;
+		*/job_"${SLURM_JOB_ID:-}"/* | */s[0-9A-F]????????????/step_batch/* | */consort-attempt-"$job.$epoch") ;;
 		*) continue ;;
 		esac
 		case $kind in
@@ -114,10 +110,19 @@ killed_for_memory() {
 		*) continue ;;
 		esac
 		[ ! -r "$counts" ] || while read -r key count; do
-			[ "$key" != oom_kill ] || [ "$count" = 0 ] || return 0
+			[ "$key" != oom_kill ] || kills=$((kills + count))
 		done <"$counts"
 	done 2>/dev/null </proc/self/cgroup
-	return 1
+}
+
+# In a group that attempts share, a kill counts only for an attempt whose code has ended by KILL meanwhile.
+kills=0
+[ "${CONSORT_LANE:-}" != shared ] || count_memory_kills
+kills_before=$kills
+
+killed_for_memory() {
+	count_memory_kills
+	[ "$kills" -gt "$kills_before" ] && { [ "${CONSORT_LANE:-}" != shared ] || [ "$status" = 137 ]; }
 }
 
 @LEFTOVERS@
