@@ -193,7 +193,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
-		d.OwnBatchJob = bundle.Definition.Run.Launcher != ""
+		d.OwnBatchJob = bundle.Definition.Run.Launcher != "" || a.isNearDowntime()
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -165,6 +166,13 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 	facts.Reason = "the site is checking whether its batch system has the job"
 	reports.report("staging", facts)
 	return a.batchJob().Find(ctx)
+}
+
+// isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
+// because its wall time is longer than the attempt needs.
+func (a *Attempt) isNearDowntime() bool {
+	start := a.downtime()
+	return !start.IsZero() && time.Until(start) < a.runLimit()+time.Hour
 }
 
 // batchName returns the name of the job in the batch system.

@@ -58,7 +58,7 @@ type Spec struct {
 	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get
 	// the signals of the batch system, and its wall time begins with it.
 	HasCheckpoint bool `json:",omitempty"`
-	// OwnBatchJob forbids packing, for a code that uses its batch job as a whole, as an MPI launcher does.
+	// OwnBatchJob forbids packing, for example for an MPI launcher, which uses its batch job as a whole.
 	OwnBatchJob bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve

@@ -93,6 +93,10 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 		p.window = (r.WallTime - r.RunLimit) * 2 / 3 // the rest is for saving the outputs
 	}
 	if p.window < minPackWindow || r.RunLimit == 0 && part.LongestWall > 0 {
+		t.tooLongToPack.Do(func() {
+			t.cfg.Logger.Info("jobs whose run limit is as long as the partition allows cannot share a batch job",
+				"partition", part.Name, "limit", part.LongestWall)
+		})
 		return nil
 	}
 

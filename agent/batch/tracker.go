@@ -81,6 +81,7 @@ type Tracker struct {
 
 	packsWanted   chan struct{} // a value ends a long pause of watchPacks
 	runnersWanted chan struct{} // a value makes sendRunners work now
+	tooLongToPack sync.Once     // logs that
 
 	mu       sync.Mutex
 	jobs     map[string]*Job      // by name
