@@ -97,6 +97,7 @@ func (t *Tracker) loadTickets(family string) {
 
 // watchPacks keeps the files of packs and the Tracker in step. It never waits for the batch system.
 func (t *Tracker) watchPacks(ctx context.Context) {
+	var looks cost
 	pause := time.Duration(0)
 	for retry.Sleep(ctx, pause) == nil {
 		begun := time.Now()
@@ -119,7 +120,8 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 			t.lookForTickets(family, tickets)
 		}
 		wake(t.runnersWanted)
-		pause = min(max(lookCost/10*time.Since(begun), lookGap), maxPackLookGap)
+		looks.add(begun, true)
+		pause = min(max(lookCost/10*looks.usual, lookGap), maxPackLookGap)
 	}
 }
 
