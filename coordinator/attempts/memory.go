@@ -17,8 +17,8 @@ import (
 // errTooLittleMemory means that the sweep of a job raised its memory after the scheduler had chosen the site.
 var errTooLittleMemory = errors.New("it cannot give the memory that the job needs")
 
-// raiseMemory returns the memory for the next attempt, if this one was killed for memory and the job asks for more: twice
-// as much, as far as the definition and some site allow. If there is no more, the message of r gets the reason.
+// raiseMemory returns the memory for the next attempt, if this one was killed for memory and the job asks for more:
+// twice as much, as far as the definition and some site allow. If there is no more, the message of r gets the reason.
 func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailRequest) (*command.RaisedMemory, error) {
 	if r.Class != definition.ClassDefinition || !strings.HasPrefix(r.Message, siteapi.MemoryFailure) {
 		return nil, nil

@@ -6,9 +6,9 @@ import (
 	"unique"
 )
 
-// MostMemory returns the most memory per node, up to wanted, with which one of the sites accepts the job. It is 0 if none
-// accepts it. features are what the job needs in addition then. What keeps a site from starting jobs only for some time,
-// such as a downtime, does not count.
+// MostMemory returns the most memory per node, up to wanted, with which one of the sites accepts the job. It is 0 if
+// none accepts it. features are what the job needs in addition then. What keeps a site from starting jobs only for some
+// time, such as a downtime, does not count.
 func (n *Needs) MostMemory(sites []Site, wanted int64, features []string) int64 {
 	sites = slices.Clone(sites)
 	for i := range sites {

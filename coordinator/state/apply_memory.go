@@ -49,8 +49,8 @@ func (t *tx) retryWithMoreMemory(j *Job, raised *command.RaisedMemory, message s
 	j.Reason = command.Clip(message+"; the next attempt gets "+config.Size(j.RaisedMemory.Bytes).Text(), maxReason)
 }
 
-// takeMemoryOfSweep gives the job of a row the memory that was enough for another row, if that is more and its user does
-// not forbid it. s may be nil. It reports whether the job has changed; the caller saves it.
+// takeMemoryOfSweep gives the job of a row the memory that was enough for another row, if that is more and its user
+// does not forbid it. s may be nil. It reports whether the job has changed; the caller saves it.
 func (t *tx) takeMemoryOfSweep(j *Job, s *Sweep) bool {
 	enough := s.GetRaisedMemory()
 	if enough == nil || j.Digest != s.Digest {
@@ -64,8 +64,8 @@ func (t *tx) takeMemoryOfSweep(j *Job, s *Sweep) bool {
 	return true
 }
 
-// shareMemoryWithSweep stores in the sweep of a job that has completed how much memory was enough. The pass of the sweep
-// gives it to the jobs that wait.
+// shareMemoryWithSweep stores in the sweep of a job that has completed how much memory was enough. The pass of the
+// sweep gives it to the jobs that wait.
 func (t *tx) shareMemoryWithSweep(j *Job) {
 	if j.RaisedMemory == nil {
 		return

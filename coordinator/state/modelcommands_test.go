@@ -107,8 +107,9 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		if m.longJobs && class == "user" && rapid.Bool().Draw(t, "killed for memory") {
 			raised = &command.RaisedMemory{Bytes: 1 << 30}
 		}
-		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t), RaisedMemory: raised,
-			Incomplete: drawManifest(t, n), MayResume: class == "lost" && rapid.Bool().Draw(t, "silent")}
+		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t),
+			RaisedMemory: raised,
+			Incomplete:   drawManifest(t, n), MayResume: class == "lost" && rapid.Bool().Draw(t, "silent")}
 	case "return":
 		return &command.ReturnLease{Job: id, Epoch: epoch, Site: site, Reason: "nothing ran",
 			Hold: rapid.Bool().Draw(t, "hold")}

@@ -37,6 +37,7 @@ func kill(a *coordtest.Attempt) {
 }
 
 func TestLimitsOfMoreMemory(t *testing.T) {
+	plain, asking := source("mine", "1", growing), source("mine", "1", growing+"retry.more_memory = true")
 	open := strings.Replace(source("mine", "1", ""), "format = 1", "format = 2", 1)
 	for name, c := range map[string]struct {
 		source, flags string
@@ -44,13 +45,11 @@ func TestLimitsOfMoreMemory(t *testing.T) {
 		attempts      []int64 // MiB
 		end           string
 	}{
-		"nobody asks":      {source("mine", "1", growing), "", 0, []int64{1024}, "it had"},
-		"the user asks":    {source("mine", "1", growing), "--more-memory", 0, []int64{1024, 2048, 4096, 6144}, "allows no more"},
-		"the user objects": {source("mine", "1", growing+"retry.more_memory = true"), "--more-memory=no", 0, []int64{1024}, "it had"},
-		"the code asks": {
-			source("mine", "1", growing+"retry.more_memory = true"), "", 1500, []int64{1024, 1500}, "no site can give it more",
-		},
-		"no maximum": {open, "--more-memory", 3000, []int64{1024, 2048, 3000}, "no site can give it more"},
+		"nobody asks":      {plain, "", 0, []int64{1024}, "it had"},
+		"the user asks":    {plain, "--more-memory", 0, []int64{1024, 2048, 4096, 6144}, "allows no more"},
+		"the user objects": {asking, "--more-memory=no", 0, []int64{1024}, "it had"},
+		"the code asks":    {asking, "", 1500, []int64{1024, 1500}, "no site can give it more"},
+		"no maximum":       {open, "--more-memory", 3000, []int64{1024, 2048, 3000}, "no site can give it more"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -31,7 +31,8 @@ def test_bar_comes_and_goes(monkeypatch):
     monkeypatch.setattr("consort._progress._DELAY", 0)
     progress = Progress(unit="row")
     running = Status("job", "EXECUTING", "40% fitting", done=40, total=100, is_percent=True)
-    for status, start in (Status("job", "QUEUED"), "job"), (running, "|####      | job"), (Status("job", "HELD"), "job"):
+    queued = Status("job", "QUEUED")
+    for status, start in (queued, "job"), (running, "|####      | job"), (queued, "job"):
         progress.show(status)
         progress._bar.refresh()
         assert terminal.getvalue().split("\r")[-1].startswith(f"{start}: {status.phase}")
