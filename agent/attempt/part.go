@@ -168,7 +168,7 @@ func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, not
 	case exit.Error != "":
 		return 0, exit.Problem()
 	case exit.Signal() != 0:
-		return 0, fmt.Sprintf("%s; it must catch the signal %s, save its state and end", a.exitMessage(exit.Status, d), c.Signal)
+		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal + ", save its state and end"
 	case d.ExitClass(exit.Status) != definition.ClassOK && (c.Exit == 0 || exit.Status != c.Exit):
 		return 0, fmt.Sprintf("after the signal %s: %s", c.Signal, a.exitMessage(exit.Status, d))
 	case left != nil && left.Why == "busy":

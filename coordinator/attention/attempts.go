@@ -100,8 +100,9 @@ func (a *Attempts) Ended(code string, ended *state.Attempt) {
 			a.streaks[at] = &streak{first: time.UnixMicro(ended.ClosedUs)}
 		}
 		a.streaks[at].add(ended)
-	case ended.State == state.AttemptCommitted, ended.Checkpoint != nil, ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
-		(class == definition.ClassUser || class == definition.ClassDefinition):
+	case ended.State == state.AttemptCommitted, ended.Checkpoint != nil,
+		ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
+			(class == definition.ClassUser || class == definition.ClassDefinition):
 		delete(a.streaks, at) // the site has done its part
 	}
 }

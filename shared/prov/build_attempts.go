@@ -26,7 +26,8 @@ func (b *builder) addAttempts() {
 func (b *builder) addCheckpoints(id QName, a *Attempt) {
 	if a.Continues > 0 {
 		b.addRelation(Usage, id, checkpointID(b.job.ID, a.Continues))
-		b.add(Statement{Kind: Communication, Refs: []QName{id, AttemptID(b.job.ID, a.Continues)}, Attrs: ofType(typeContinues)})
+		earlier := AttemptID(b.job.ID, a.Continues)
+		b.add(Statement{Kind: Communication, Refs: []QName{id, earlier}, Attrs: ofType(typeContinues)})
 	}
 	if c := a.Checkpoint; c != nil {
 		l := ofType(typeCheckpoint)

@@ -93,8 +93,8 @@ func TestCheckpoints(t *testing.T) {
 		job := w.run("count", "RUNSITE", "closing", "RUNSITE", "spare", "parts", "2")
 		w.readLogUntil(job, "stdout", "trace: 1")
 		soon := time.Now().Add(4 * time.Second)
-		err := w.client.PlanDowntime(t.Context(), "closing", userapi.Downtime{Start: soon, End: soon.Add(time.Hour), Reason: "x"})
-		if err != nil {
+		downtime := userapi.Downtime{Start: soon, End: soon.Add(time.Hour), Reason: "new disks"}
+		if err := w.client.PlanDowntime(t.Context(), "closing", downtime); err != nil {
 			t.Fatal(err)
 		}
 		all.addSite("spare", allowFor("count", 0), nil)
