@@ -32,7 +32,7 @@ func (j *Job) folderIsStale() bool {
 
 // readPacked reads what a runner has written about a job: once when the job has started, and again at its end.
 func (t *Tracker) readPacked(j *Job, started *Started, hasEnded bool) {
-	if t.direct || !started.isComplete() {
+	if t.direct || started == nil {
 		return
 	}
 	t.mu.Lock()
@@ -54,21 +54,20 @@ func (t *Tracker) readPacked(j *Job, started *Started, hasEnded bool) {
 	if runner.Name == "" || j.isPacked() {
 		return
 	}
-	j.runner = runner
-	if j.ref.ID != runner.ID { // earlier answers of the queue were searched for another id
-		j.since, j.goneSince = time.Now(), time.Time{}
-	}
+	j.runner, j.ref.ID = runner, runner.ID
+	j.since, j.goneSince = time.Now(), time.Time{} // earlier answers of the queue were not searched for the runner
 }
 
-// readRunner returns the runner with an id, if it has taken the attempt in dir.
+// readRunner returns the runner that has taken the attempt in dir, unless another batch job with an id has started it.
 func readRunner(dir, id string) Ref {
 	data, _, _ := readMarker(dir, packedFile) // most jobs have none
 	fields := strings.Fields(string(data))
-	if len(fields) != 3 || !isPackName(fields[0]) || fields[2] != id {
+	if len(fields) != 3 || !isPackName(fields[0]) || !idPattern.MatchString(fields[2]) ||
+		id != noID && id != fields[2] {
 		return Ref{}
 	}
 	index, _ := strconv.ParseUint(fields[1], 10, 16) // Grid Engine has a word for a job in no array
-	return Ref{ID: id, Name: fields[0], Index: int(index)}
+	return Ref{ID: fields[2], Name: fields[0], Index: int(index)}
 }
 
 // addPacked gives each packed job the status of its runner, without what belongs to other attempts.
@@ -84,7 +83,9 @@ func (t *Tracker) addPacked(list []Status, byName map[string][]Status) {
 		return
 	}
 
-	for _, j := range t.all(func(j *Job) bool { return j.submitted && runners[j.ref.ID].Name != "" }) {
+	// After a crash of the batch system, a runner can get the id of a job that has not started.
+	isInRunner := func(j *Job) bool { return j.submitted && j.evidence.started != nil && runners[j.ref.ID].Name != "" }
+	for _, j := range t.all(isInRunner) {
 		t.mu.Lock()
 		s := runners[j.ref.ID]
 		mayHaveLeft := !j.verdict.Record.Ended && (hasLanes(s.Name) || j.evidence.cancelled)

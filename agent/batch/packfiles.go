@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxPackFiles is how many names are read in one folder, and in all folders at the start. A code can create any number.
+	// maxPackFiles is how many names are read in a folder, and at the start. A code can create any number.
 	maxPackFiles = 100_000
 	// maxLoadedPacks is how many packs an agent takes over from an earlier run.
 	maxLoadedPacks = 1000

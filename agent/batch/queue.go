@@ -360,7 +360,8 @@ func (j *Job) noteRecord(r Record) {
 		return
 	}
 	if j.isPacked() {
-		r = Record{Ended: true, ID: r.ID, Cause: causeInRunner(j.runner, r.Cause), Reason: r.Reason, End: r.End, Node: r.Node}
+		cause := causeInRunner(j.runner, r.Cause) // the figures are those of all its attempts
+		r = Record{Ended: true, ID: r.ID, Cause: cause, Reason: r.Reason, End: r.End, Node: r.Node}
 	}
 	j.evidence.record = r
 	if end := &j.verdict.Record; end.Ended && !j.isPacked() {

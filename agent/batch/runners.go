@@ -174,7 +174,8 @@ func (t *Tracker) writeRunner(plan *packPlan) error {
 	if t.arraySystem != nil {
 		indexVariable = t.arraySystem.IndexVariable()
 	}
-	return jobfile.Write(filepath.Dir(plan.runner.Dir), plan.runner.Wrapper, plan.script(t.cfg.Work, indexVariable), 0o700)
+	script := plan.script(t.cfg.Work, indexVariable)
+	return jobfile.Write(filepath.Dir(plan.runner.Dir), plan.runner.Wrapper, script, 0o700)
 }
 
 // noteRunners stores the answer to a submit of runners.

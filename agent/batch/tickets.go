@@ -22,6 +22,7 @@ type ticket struct {
 	since   time.Time // when it began to wait
 	written time.Time // zero: it is being written
 	taken   time.Time // since when its file is missing; zero: it is there
+	losses  int       // how often it was taken in vain
 	news    chan struct{}
 }
 
@@ -120,7 +121,7 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 		}
 
 		t.mu.Lock()
-		isStarted, isRefused, reason := j.evidence.started.isComplete(), time.Now().Before(k.pack.refusedUntil), k.pack.reason
+		isStarted, isRefused, reason := j.hasBegun(), time.Now().Before(k.pack.refusedUntil), k.pack.reason
 		if isStarted {
 			k.pack.lastStart, k.pack.failures = time.Now(), 0
 		}
@@ -137,6 +138,13 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 			waiting(reason)
 		}
 	}
+}
+
+// hasBegun reports whether the wrapper has started. The file started has the runner's id a moment later, unless the
+// code has damaged it. The caller holds mu.
+func (j *Job) hasBegun() bool {
+	e := &j.evidence
+	return e.started.isComplete() || e.exit != nil || e.started != nil && time.Since(j.startedSeen) >= e.queryGap
 }
 
 // unpack prepares a job with a ticket for a batch job of its own.
@@ -215,12 +223,18 @@ func (t *Tracker) lookForTickets(family string, tickets []*ticket) {
 func (t *Tracker) followTaken(j *Job, k *ticket, taken time.Time) {
 	t.readFiles(j)
 	t.mu.Lock()
-	isStarted, isWanted := j.evidence.started.isComplete(), t.tickets[j.spec.key()] == k
+	isStarted := j.hasBegun()
+	isLost := j.evidence.started == nil && t.tickets[j.spec.key()] == k && time.Since(taken) >= t.cfg.QueryGap
+	if isLost && !isStarted {
+		if k.losses++; k.losses >= maxFailedStarts {
+			t.refuse(k.pack, "they have taken "+j.spec.Name+" several times without starting it")
+		}
+	}
 	t.mu.Unlock()
 	switch {
 	case isStarted:
 		wake(k.news)
-	case isWanted && time.Since(taken) >= t.cfg.QueryGap:
+	case isLost:
 		if err := t.writeTicket(k); err != nil {
 			t.cfg.Logger.Debug("cannot write a ticket again", "name", j.spec.Name, "error", err)
 		}

@@ -109,7 +109,8 @@ func measureShort(ctx context.Context, b *bench) (err error) {
 	if err := cmp.Or(background.Wait(), ctx.Err()); err != nil {
 		return err
 	}
-	b.table.addWithCeiling("the same with packing; against without", packed.String(), slow.String(), packed.over(slow.took), 5)
+	b.table.addWithCeiling("the same with packing; against without", packed.String(), slow.String(),
+		packed.over(slow.took), 5)
 	return nil
 }
 
@@ -131,13 +132,15 @@ func (c shortCluster) measureFree(ctx context.Context, python string) error {
 	add := func(name string, r shortRun, target float64) {
 		t.addWithCeiling(name, r.String(), seconds(shortIdeal), r.over(shortIdeal), target)
 	}
-	add(fmt.Sprintf("%d jobs of %v on %d cores: a bare array; against the ideal", shortJobs, shortTime, shortCores), array, 0)
+	work := fmt.Sprintf("%d jobs of %v on %d cores", shortJobs, shortTime, shortCores)
+	add(work+": a bare array; against the ideal", array, 0)
 	add("the same with dask-jobqueue", dask, 0)
 	add("the same with Consort, without packing", plain, 0)
 	add("the same with packing", packed, 0.85)
 	add(fmt.Sprintf("the same with packing and only %d slots", shortCores), few, 0)
 	addWithLimit(t, "batch jobs with packing", int64(packed.batchJobs), 20, func(n int64) string { return fmt.Sprint(n) })
-	t.addWithCeiling("with packing; against dask-jobqueue", seconds(packed.took), seconds(dask.took), packed.over(dask.took), 0.95)
+	t.addWithCeiling("with packing; against dask-jobqueue", seconds(packed.took), seconds(dask.took),
+		packed.over(dask.took), 0.95)
 	return nil
 }
 
@@ -174,7 +177,8 @@ func (c shortCluster) start(ctx context.Context, i int) error {
 	if i > 0 {
 		words = append(words, "FILTER="+delayFilter, "EXTRA=AccountingStorageEnforce=limits")
 	}
-	_, err := c.run(ctx, append(words, "scripts/sites/slurm-up", c.state, fmt.Sprint("short", i), fmt.Sprint(17840+40*i))...)
+	words = append(words, "scripts/sites/slurm-up", c.state, fmt.Sprint("short", i), fmt.Sprint(17840+40*i))
+	_, err := c.run(ctx, words...)
 	if err == nil && i > 0 {
 		_, err = c.run(ctx, "sh", "-c", `sacctmgr -i modify user "$(id -un)" set MaxSubmitJobs=10`)
 	}
@@ -250,8 +254,8 @@ func (c shortCluster) runArray(ctx context.Context) (shortRun, error) {
 
 func (c shortCluster) runDask(ctx context.Context, python string) (shortRun, error) {
 	return c.measure(ctx, func() (shortRun, error) {
-		out, err := c.run(ctx, python, "-c", daskScript, c.bench.dir, fmt.Sprint(shortJobs), fmt.Sprint(shortTime.Seconds()),
-			fmt.Sprint(shortCores))
+		out, err := c.run(ctx, python, "-c", daskScript, c.bench.dir, fmt.Sprint(shortJobs),
+			fmt.Sprint(shortTime.Seconds()), fmt.Sprint(shortCores))
 		if err != nil {
 			return shortRun{}, err
 		}
