@@ -100,8 +100,11 @@ func (t *Tracker) missingRunners(p *pack) int {
 	}
 
 	needed := t.runnersFor(p, 0)
-	if running > 0 {
+	switch {
+	case running > 0:
 		needed = t.runnersFor(p, pickUpTime)
+	case waiting == 0 && needed < fewRunners && needed > t.runnersFor(p, burstGap) && t.runnersFor(p, maxBurstWait) == 0:
+		return 0 // more jobs are arriving, and a second submit would miss the scheduler's round
 	}
 	for _, r := range p.runners {
 		if !r.isEnded && time.Since(r.started) < pickUpTime {
