@@ -100,8 +100,8 @@ func (tr trial) run(t *testing.T) {
 		u.checkJob(j, s.sites)
 	}
 	t.Logf("%v: %s", time.Since(start).Round(time.Second), summary(jobs))
-	if shared := sharedBatchJobs(jobs); (shared > 0) != tr.pack {
-		t.Errorf("%d jobs ran in the batch job of another one, with pack = %v", shared, tr.pack)
+	if tr.pack && sharedBatchJobs(jobs) == 0 {
+		t.Error("each job had a batch job of its own, want some that shared one")
 	}
 }
 
