@@ -1,8 +1,9 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh, for a code that can save a checkpoint
 
+notice_after=@AFTER@ notice_step=@STEP@ # in units of 10 ms, and in seconds
+notice_at=                              # stays empty if the part lasts until the job's run limit
 read_clock
-notice_at=$((now + @AFTER@)) # equal to now: the part lasts until the job's run limit
-[ "$notice_at" != "$now" ] || notice_at=
+[ "$notice_after" = 0 ] || notice_at=$((now + notice_after))
 
 # give_notice WHY: asks the code once to save its state. The file is first, because the code may end at once.
 give_notice() {
@@ -32,10 +33,11 @@ await_notice() {
 		why=
 		read -r why <"$dir/stop"
 		read_clock
-		left=$(((${notice_at:-$now + 100000} - now + 99) / 100))
+		left=$notice_step
+		[ -z "$notice_at" ] || left=$(((notice_at - now + 99) / 100))
 		[ "$left" -gt 0 ] || why=wall-time
 		[ -z "$why" ] || { give_notice "$why" && return; }
-		[ "$left" -lt @STEP@ ] || left=@STEP@
+		[ "$left" -lt "$notice_step" ] || left=$notice_step
 		sleep "$left" &
 		pause=$!
 		wait "$pause"
