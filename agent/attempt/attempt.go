@@ -89,6 +89,7 @@ type Attempt struct {
 	submittedAgain  bool       // see submitAgain
 	foundOutputs    []sentFile // nil: not searched yet
 	uploadBegun     bool       // by this process
+	logsStored      bool       // by this process, or it has tried that
 	awayNode        string     // could not complete the last upload
 	uploadStall     stallMeter
 	slow            slowState

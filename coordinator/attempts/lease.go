@@ -67,6 +67,7 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 		if err := s.checkRaisedMemory(j, a, spec); err != nil {
 			return err
 		}
+		s.addEmptyLogs(v, lease)
 		return addCheckpoint(v, j, lease)
 	})
 	return lease, err

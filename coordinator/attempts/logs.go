@@ -11,6 +11,8 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -68,6 +70,17 @@ func (s *Service) proof(a Attempt, name, sha256sum string, size int64) string {
 	h := hmac.New(sha256.New, s.cfg.LogKey)
 	fmt.Fprintf(h, "%s\n%d\n%s\n%s\n%d", a.Job, a.Epoch, name, sha256sum, size) // none of them contains a line break
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
+}
+
+// addEmptyLogs gives a lease the proofs of empty logs, if other jobs keep the empty file in the store.
+func (s *Service) addEmptyLogs(v *state.View, l *siteapi.Lease) {
+	if record, _ := v.Content(ids.EmptySHA256); record.GetRefs() == 0 || record.GetAtSite() {
+		return
+	}
+	l.EmptyLogs = map[string]string{}
+	for _, name := range []string{"stdout", "stderr"} {
+		l.EmptyLogs[name] = s.proof(Attempt{Job: l.Job, Epoch: l.Epoch}, name, ids.EmptySHA256, 0)
+	}
 }
 
 // checkLogs refuses logs that the attempt did not send.
