@@ -33,6 +33,7 @@ var (
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
+	Active(id string) *state.ActiveJob
 	Level() uint32 // the feature level of the cluster
 }
 
@@ -88,6 +89,7 @@ type Service struct {
 	updates jobLocks
 	members memberCache
 	shared  sharedReads
+	polled  polledJobs
 	runs    runStats
 
 	checkedFiles checkedFiles
