@@ -33,9 +33,6 @@ func (a *Attempt) submit(ctx context.Context) error {
 		d.Facts.BatchID = id
 		d.Facts.Submitted = firstTime(accepted.UTC(), now())
 	})
-	if id == a.batchName() { // as in the local batch system
-		return err
-	}
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
 }
