@@ -39,7 +39,7 @@ func NewPacker(t *testing.T, system batch.System, work string, pack bool) *Packe
 // Spec prepares an attempt with a run limit, which runs a shell script.
 func (p *Packer) Spec(cores int, script string) batch.Spec {
 	spec := p.env.spec(script)
-	spec.Resources.Cores, spec.RunLimit = cores, 10*time.Minute
+	spec.Resources.Cores, spec.Resources.MemoryBytes, spec.RunLimit = cores, 64<<20, 10*time.Minute
 	return spec
 }
 

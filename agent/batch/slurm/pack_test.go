@@ -122,7 +122,8 @@ func killForMemory(t *testing.T, s packSite) {
 func wholeNode(t *testing.T, s packSite) {
 	s.cluster.NeedCgroups(t)
 	const cpus = "grep Cpus_allowed_list /proc/self/status; "
-	specs := s.specs(cpus+waitsToGo, cpus+runsLong, usesMuch, "kill -s KILL 0", "true")
+	specs := s.specs(cpus+waitsToGo+"; until [ -s ../peak ]; do sleep 0.1; done", cpus+runsLong,
+		usesMuch, "kill -s KILL 0", "true")
 	for i := range specs {
 		specs[i].Resources.Cores, specs[i].Placement.Partition = 1, "whole"
 	}
