@@ -32,7 +32,8 @@ func beginPart(j *Job, a *Attempt) {
 	}
 }
 
-// checkStop refuses a checkpoint whose files are not staged. stop may be nil.
+// checkStop refuses a checkpoint that differs from the staged files. The next attempt may read all of these, but only
+// those of stop were checked. stop may be nil.
 func (t *tx) checkStop(j *Job, a *Attempt, stop *command.Stop) *command.Result {
 	c := stop.GetCheckpoint()
 	if c == nil {
@@ -40,6 +41,9 @@ func (t *tx) checkStop(j *Job, a *Attempt, stop *command.Stop) *command.Result {
 	}
 	if c.Epoch != a.Epoch || !ids.ValidSHA256(c.Sha256) || c.Size < 0 || stop.Manifest.GetParts() == 0 {
 		return refuseJob(j, command.Result_INVALID, "the checkpoint is malformed")
+	}
+	if _, hasMore := t.getBytes(keyPartHash(a.Job, a.Epoch, stop.Manifest.Parts)); hasMore {
+		return refuseJob(j, command.Result_INCOMPLETE, "more parts are staged than the checkpoint has")
 	}
 	return t.checkManifest(j, a, stop.Manifest)
 }

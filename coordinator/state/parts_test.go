@@ -60,3 +60,20 @@ func TestCheckpointIsKept(t *testing.T) {
 	w.purgeAll(1000)
 	wantKept("after an abort", "")
 }
+
+// TestCheckpointHasOnlyCheckedParts: the coordinator checks the files before it proposes the stop. A part that is
+// staged between the two could name any hash, and the next attempt could download that file.
+func TestCheckpointHasOnlyCheckedParts(t *testing.T) {
+	w := newTestStore(t).setUp()
+	w.ok(&command.FeatureLevel{Level: command.LevelLongJobs})
+	epoch := w.running(1)
+	id, site := jobID(1), w.head(jobID(1)).Site
+	own := []*command.File{{Output: ".checkpoint", Path: "state", Sha256: sha("own"), Size: 3}}
+	late := []*command.File{{Output: ".checkpoint", Path: "late", Sha256: sha("foreign"), Size: 7, Stayed: true}}
+	w.ok(&command.StageManifest{Job: id, Epoch: epoch, Site: site, Files: own})
+	w.ok(&command.StageManifest{Job: id, Epoch: epoch, Site: site, Part: 1, Files: late})
+	w.expect(command.Result_INCOMPLETE, &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Stop: &command.Stop{
+		Checkpoint: &command.Checkpoint{Epoch: epoch, Sha256: sha("own"), Size: 3, Files: 1},
+		Manifest:   &command.Manifest{Parts: 1, Hash: command.ManifestHash([][]byte{command.PartHash(own)})},
+	}})
+}
