@@ -77,6 +77,19 @@ func addCheckpoint(v *state.View, j *state.Job, l *siteapi.Lease) error {
 	return err
 }
 
+// maxListBytes is the size of the lists of checkpoints after which the answer to a poll gets no more leases. The answer
+// must fit into a message between nodes.
+const maxListBytes = 1 << 20
+
+// checkpointListBytes estimates the size of a lease's list of checkpoint files.
+func checkpointListBytes(l *siteapi.Lease) (bytes int) {
+	const perFile = 120 // for hash, size and keys
+	for _, f := range l.Checkpoint {
+		bytes += len(f.Path) + perFile
+	}
+	return bytes
+}
+
 // nextDowntime returns when the current or next planned downtime of a site begins, or zero.
 func (s *Service) nextDowntime(name string) (start time.Time, err error) {
 	err = s.cfg.State.View(func(v *state.View) error {

@@ -125,6 +125,7 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 		return nil, err
 	}
 
+	listBytes := 0
 	for _, a := range s.cfg.State.OpenAttempts(site) {
 		ref := siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}
 		info, isListed := listed[ref]
@@ -134,9 +135,11 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Repeat = append(answer.Repeat, ref)
 		case a.Cancelling:
 			answer.Cancel = append(answer.Cancel, ref)
+		case !isListed && listBytes > maxListBytes: // the site polls again at once
 		case !isListed:
 			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {
 				answer.Leases = append(answer.Leases, *lease)
+				listBytes += checkpointListBytes(lease)
 			}
 		case s.overran(&a, info):
 			s.warn("abort a job that exceeded its run limit", ref, s.abortOverrun(ctx, &a))
