@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
@@ -84,7 +85,7 @@ func (s *Service) addEmptyLogs(v *state.View, l *siteapi.Lease) {
 }
 
 // checkLogs refuses logs that the attempt did not send.
-func (s *Service) checkLogs(a Attempt, f siteapi.Facts) error {
+func (s *Service) checkLogs(ctx context.Context, a Attempt, f siteapi.Facts) error {
 	for _, l := range f.Logs {
 		isProven := hmac.Equal([]byte(l.Proof), []byte(s.proof(a, l.Name, l.SHA256, l.Size)))
 		if !isProven || l.Name == siteapi.LogPiece {
@@ -93,7 +94,13 @@ func (s *Service) checkLogs(a Attempt, f siteapi.Facts) error {
 				command.ErrInvalid, l.Name,
 			)
 		}
-		if _, err := s.cfg.Files.Stat(l.SHA256); content.IsUnreadable(err) { // stored long ago, and removed since
+		_, err := s.cfg.Files.Stat(l.SHA256)
+		if content.IsUnreadable(err) && l.SHA256 == ids.EmptySHA256 { // its proof can be as old as the lease
+			if _, err = s.cfg.Files.Put(ctx, strings.NewReader(""), siteapi.MaxLog); err != nil {
+				return err
+			}
+		}
+		if content.IsUnreadable(err) { // stored long ago, and removed since
 			return fmt.Errorf("%w: log %s was removed; store it again", command.ErrIncomplete, l.Name)
 		}
 	}

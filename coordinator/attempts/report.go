@@ -31,7 +31,7 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 			"%w: unknown state %.40q; supported: %s", command.ErrInvalid, r.State, strings.Join(reportable, ", "),
 		)
 	}
-	if err := s.checkLogs(a, r.Facts); err != nil {
+	if err := s.checkLogs(ctx, a, r.Facts); err != nil {
 		return siteapi.Answer{}, err
 	}
 	return s.propose(ctx, a, &command.ReportAttempt{
@@ -106,7 +106,7 @@ func (s *Service) end(
 	newCommand func(*command.Facts, *command.Fragment, *command.Manifest) proto.Message,
 ) (siteapi.Answer, error) {
 	e.facts.Logs = slices.DeleteFunc(e.facts.Logs, func(l siteapi.Log) bool {
-		err := s.checkLogs(a, siteapi.Facts{Logs: []siteapi.Log{l}})
+		err := s.checkLogs(ctx, a, siteapi.Facts{Logs: []siteapi.Log{l}})
 		if err != nil {
 			e.leaveOut("a log is", err)
 			e.fragment = nil // it names the log, and would not match the record

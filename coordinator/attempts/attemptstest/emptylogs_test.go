@@ -2,6 +2,9 @@ package attemptstest
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"consort/coordinator/coordtest"
@@ -29,5 +32,24 @@ func TestEmptyLogNeedsNoRequest(t *testing.T) {
 	a.Commit(siteapi.Facts{Logs: []siteapi.Log{empty}}, coordtest.MainOutput("42"))
 	if got := w.Want(http.StatusOK, w.Get(job+"/stdout")).Text(); got != "" {
 		t.Errorf("the log is %q, want an empty one", got)
+	}
+}
+
+// TestEmptyLogAfterDeletion: while a job runs, the last other job with an empty file is deleted.
+func TestEmptyLogAfterDeletion(t *testing.T) {
+	w := newWorld(t)
+	other, first := w.StartTrial()
+	first.Commit(siteapi.Facts{Logs: []siteapi.Log{first.StoreLog("stdout", "")}}, coordtest.MainOutput("1"))
+	job, a := w.StartTrial()
+	w.Post(other, "ACTION", "DELETE")
+	stored := filepath.Join(w.Config.Dir, "content", "sha256", ids.EmptySHA256[:2], ids.EmptySHA256)
+	if err := os.Remove(stored); err != nil { // as housekeeping does later
+		t.Fatal(err)
+	}
+
+	empty := siteapi.Log{Name: "stdout", SHA256: ids.EmptySHA256, Proof: a.EmptyLogs["stdout"]}
+	a.Fail("definition", "broken", siteapi.Facts{Logs: []siteapi.Log{empty}})
+	if text := w.snapshot(job); strings.Contains(text, "not stored") {
+		t.Errorf("the log and the signed record were dropped: %s", text)
 	}
 }
