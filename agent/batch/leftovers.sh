@@ -12,8 +12,9 @@ find_leftovers() {
 	found=
 	others=
 	for process in /proc/[0-9]*; do
-		# Without access to its root, neither its files nor its variables can be read, as outside a sandbox.
-		[ "$process" != "/proc/$$" ] && [ -e "$process/root" ] && [ -O "$process" ] || continue
+		# Without access to its namespaces, neither its files nor its variables can be read, as outside a sandbox.
+		# Its root says nothing: that of a container can be a FUSE mount, which answers only inside.
+		[ "$process" != "/proc/$$" ] && [ -e "$process/ns/mnt" ] && [ -O "$process" ] || continue
 		if [ "$process/fd/$mark_fd" -ef "$mark_file" ] || [ "$process/fd/2" -ef "$stderr" ]; then
 			found="$found $process"
 		else
