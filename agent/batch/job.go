@@ -47,7 +47,8 @@ type Job struct {
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
 	peakBytes    int64     // of memory, as that runner has measured it
 	folderOpened time.Time // to see its new files
-	abortedAt    time.Time // when the file abort was written
+	abortedAt    time.Time // when the file abort was first to be written
+	hasAbortFile bool      // that has succeeded
 
 	endedAt     time.Time // when the job was seen to have ended
 	recordAsked time.Time // when the last answered query of the accounting about the job began

@@ -121,3 +121,47 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		}
 	}
 }
+
+// cancelledInRunner returns a job that runs in a runner with one lane, and that is cancelled.
+func cancelledInRunner(work string) *Job {
+	j := packTracker(work, Partition{}).Follow(Spec{Name: "a", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
+	j.runner = Ref{ID: "7", Name: oneLanePrefix}
+	j.Cancel()
+	return j
+}
+
+// TestAbortWithoutRoom: a code that has used up the quota of files can be aborted.
+func TestAbortWithoutRoom(t *testing.T) {
+	work := t.TempDir()
+	fewFiles(t, work)
+	fill := exec.Command("/bin/sh", "-c", "mkdir meta; : >meta/"+packedFile+"; "+makeFiles)
+	fill.Dir = work
+	if out, err := fill.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	j := cancelledInRunner(work)
+	j.tracker.abortPacked()
+	if _, err := os.Stat(filepath.Join(j.spec.Dir, abortFile)); err != nil {
+		t.Errorf("the runner is not told: %v", err)
+	}
+}
+
+// TestAbortThatCannotBeWritten: the runner is cancelled in the end.
+func TestAbortThatCannotBeWritten(t *testing.T) {
+	j := cancelledInRunner(t.TempDir())
+	if err := os.WriteFile(j.spec.Dir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	j.tracker.abortPacked()
+	s := Status{Ref: j.runner, State: Running}
+	if j.mustEndRunner(s) {
+		t.Error("the runner is cancelled at once")
+	}
+	if !j.abortedAt.IsZero() {
+		j.abortedAt = j.abortedAt.Add(-2 * abortTime)
+	}
+	if j.tracker.abortPacked(); !j.mustEndRunner(s) {
+		t.Error("the runner is never cancelled")
+	}
+}

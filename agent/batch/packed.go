@@ -146,17 +146,36 @@ func (j *Job) mustEndRunner(s Status) bool {
 // abortPacked tells runners which jobs are cancelled. A runner may have taken a job whose start is not known yet.
 func (t *Tracker) abortPacked() {
 	cancelled := t.all(func(j *Job) bool {
-		return j.evidence.cancelled && j.abortedAt.IsZero() && !j.verdict.Record.Ended && (j.isPacked() || len(t.packs) > 0)
+		return j.evidence.cancelled && !j.hasAbortFile && !j.verdict.Record.Ended && (j.isPacked() || len(t.packs) > 0)
 	})
 	for _, j := range cancelled {
 		j.withdrawTicket()
-		err := jobfile.Write(filepath.Dir(j.spec.Dir), filepath.Join(j.spec.Dir, abortFile), nil, 0o600)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			t.cfg.Logger.Debug("cannot tell a runner to end a job; trying again", "name", j.spec.Name, "error", err)
-			continue
-		}
+		err := writeAbort(j.spec.Dir)
 		t.mu.Lock()
-		j.abortedAt = time.Now()
+		isFirst := j.abortedAt.IsZero()
+		note(&j.abortedAt, true)
+		j.hasAbortFile = err == nil
 		t.mu.Unlock()
+		if err != nil && isFirst {
+			t.cfg.Logger.Warn("cannot tell a runner to end a job; trying again", "name", j.spec.Name, "error", err)
+		}
 	}
+}
+
+// writeAbort creates the file abort in the folder of an attempt, unless that is gone. If there is no room for another
+// file, it renames the file packed; the queue also says which runner has the job.
+func writeAbort(dir string) error {
+	err := jobfile.Write(filepath.Dir(dir), filepath.Join(dir, abortFile), nil, 0o600)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	root, openErr := jobfile.OpenFolder(filepath.Dir(dir), dir)
+	if openErr != nil {
+		return err
+	}
+	defer root.Close()
+	if root.Rename(packedFile, abortFile) != nil {
+		return err
+	}
+	return nil
 }

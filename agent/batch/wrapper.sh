@@ -82,10 +82,9 @@ finish() {
 	trap '' TERM HUP USR1 USR2 XCPU # the code has ended
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || write_exit "$1" sync || exit 74
-	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ]; then # made by the code
+	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
+	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ] || ! command : 2>/dev/null >"$dir/exit"; then
 		mv -f "$dir/exit.new" "$dir/exit" || exit 74
-	else # an empty file refers to exit.new, and needs no process
-		command : >"$dir/exit" || exit 74
 	fi
 	case $1 in
 	99 | 100) exit 1 ;; # Grid Engine would run the job again after 99 or 100
