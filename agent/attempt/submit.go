@@ -62,7 +62,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 
 	reports := a.startReports(ctx)
 	defer reports.stop()
-	err := a.batchJob().Submit(ctx, func(reason string) {
+	inContact, stop := a.whileInContact(ctx)
+	defer stop()
+	err := a.batchJob().Submit(inContact, func(reason string) {
 		stage, facts := "staging", a.facts()
 		facts.Reason = reason
 		if accepted := a.batchJob().Accepted(); !accepted.IsZero() {
@@ -70,6 +72,10 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		}
 		reports.report(stage, facts)
 	})
+	if errors.Is(err, errNoContact) {
+		a.unanswered = true // a runner may have taken it
+		return a.cancelWithoutContact()
+	}
 	if a.rt.Submitted != nil {
 		asked := a.lease
 		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
