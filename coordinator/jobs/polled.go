@@ -15,7 +15,7 @@ const (
 	maxPolledSpec = 4 << 10 // bytes
 )
 
-// polledJobs keeps jobs that have not ended, as they were read. Most clients of UWS ask for their job again and again,
+// polledJobs keeps drafts and jobs that wait, as they were read. Most clients of UWS ask for their job again and again,
 // and it has seldom changed meanwhile. A change replaces the job's state.ActiveJob, and so ends the use of its entry.
 type polledJobs struct {
 	mu   sync.RWMutex
@@ -54,7 +54,7 @@ func (s *Service) getPolled(ctx context.Context, p auth.Principal, list, id stri
 		return nil, err
 	}
 	active := s.cfg.State.Active(id)
-	if active == nil {
+	if active == nil || active.AttemptOpen { // an attempt can change without its job
 		return s.Get(ctx, p, list, id)
 	}
 	if j := s.polled.get(active); j != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"consort/coordinator/coordtest"
+	"consort/shared/siteapi"
 )
 
 // TestPolledJobIsCurrent: a job that was just read shows each change, and only to those who may read it.
@@ -30,8 +31,11 @@ func TestPolledJobIsCurrent(t *testing.T) {
 	wantText(">second<")
 	w.PostAs(coordtest.Alice, job+"/phase", http.StatusSeeOther, "PHASE", "RUN")
 	wantText(">QUEUED<")
-	w.TakeLeaseOf(job).Report("running")
+	attempt := w.TakeLeaseOf(job)
+	attempt.Report("running")
 	wantText(">EXECUTING<")
+	w.Site.Call(attempt.Path()+"/report", siteapi.Report{State: "running", Facts: siteapi.Facts{Notes: []string{"odd"}}}, nil)
+	wantText("odd")
 	w.PostAs(coordtest.Alice, job, http.StatusSeeOther, "ACTION", "DELETE")
 	w.Want(http.StatusNotFound, w.GetAs(coordtest.Alice, job))
 }
