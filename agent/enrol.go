@@ -137,11 +137,12 @@ func writeEnrolment(
 		Servers: []string{strings.TrimRight(cfg.Server, "/")}, Site: answer.Site, Cluster: answer.ClusterID,
 		Key: filepath.Join(dir, "agent.key"), State: filepath.Join(dir, "state"), Policy: enrolled.PolicyFile,
 		Batch: batchTable{System: cfg.Batch.System, Slots: cfg.Batch.Slots, Cores: cfg.Batch.Cores,
-			Memory: config.Size(cfg.Batch.MemoryBytes), Pack: cfg.Batch.Pack},
+			Memory: config.Size(cfg.Batch.MemoryBytes)},
 	}
 	if f.Batch.System == "" {
 		f.Batch.System = systemLocal
 	}
+	f.Batch.Pack = cfg.Batch.Pack && f.Batch.System != systemLocal // where it has no effect
 	f.Work, enrolled.Work, enrolled.System = cfg.Work, cfg.Work, f.Batch.System
 	if cfg.CAFile != "" {
 		if f.CA, err = filepath.Abs(cfg.CAFile); err != nil {
