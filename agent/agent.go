@@ -54,8 +54,6 @@ var ErrWrongWorkFolder = errors.New(
 
 // Agent is a running agent.
 type Agent struct {
-	downtime plannedDowntime
-
 	cfg    Config
 	logger *slog.Logger
 	boot   string // of this process, new at each start
@@ -187,8 +185,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 // newRuntime returns the part of the attempts' runtime that need not be opened.
 func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
-		Downtime: a.downtime.get,
-		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
+		Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version},
 		Private:     a.cfg.PrivatePaths(),
 		Definitions: &attempt.Definitions{},

@@ -64,8 +64,7 @@ func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
 		defaults, _ := d.Resources(nil)
 		usual := Trial{
 			Command: []string{"/bin/true"}, Placement: where,
-			Resources: siteapi.Resources(defaults),
-			RunLimit:  definition.LeastWallTime(d.Duration.Default.Std(), d.ShortestPart()),
+			Resources: siteapi.Resources(defaults), RunLimit: d.Duration.Default.Std(),
 		}
 		r.rules[key] = &refusedRule{usual: usual, smallest: usual}
 	}

@@ -108,7 +108,6 @@ const (
 	outcomeCommitted = "committed"
 	outcomeFailed    = "failed"
 	outcomeCancelled = "cancelled"
-	outcomeStopped   = "stopped"
 )
 
 // signFragment returns this site's signed description of the attempt.

@@ -15,7 +15,6 @@ import (
 
 	"consort/agent/client"
 	"consort/agent/jobfile"
-	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -42,15 +41,10 @@ func (a *Attempt) logFiles() []logFile {
 func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 	files := a.logFiles()
 	stored := make([]*siteapi.Log, len(files))
-	proofs := a.lease.EmptyLogs
-	if a.recovered || a.logsStored { // the coordinators may have lost the empty file
-		proofs = nil
-	}
-	a.logsStored = true
 	g, gctx := errgroup.WithContext(ctx)
 	for i, file := range files {
 		g.Go(func() (err error) {
-			stored[i], err = a.storeLog(gctx, file, proofs[file.name])
+			stored[i], err = a.storeLog(gctx, file)
 			return err
 		})
 	}
@@ -66,8 +60,7 @@ func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 	return logs, nil
 }
 
-// storeLog sends one log. An empty one is not sent if there is a proof for that.
-func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) (*siteapi.Log, error) {
+func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error) {
 	f, full, err := a.dir.open(k.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -89,10 +82,6 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) 
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", k.name, err)
 		}
-	}
-
-	if full == 0 && proofOfEmpty != "" {
-		return &siteapi.Log{Name: k.name, SHA256: ids.EmptySHA256, Proof: proofOfEmpty}, nil
 	}
 
 	size := part.size()

@@ -21,7 +21,6 @@ import (
 	"net"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -141,8 +140,6 @@ type Server struct {
 	cfg     Config
 	app     *fiber.App
 	metrics *metrics
-
-	validHost atomic.Pointer[string] // the last one that isValidHost has accepted
 	// base is the context of all requests. It ends after the StopTimeout.
 	base   context.Context
 	cancel context.CancelFunc

@@ -24,7 +24,6 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
-	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/uploads"
@@ -80,7 +79,6 @@ type Config struct {
 	Definitions *definitions.Service
 	Presence    *sites.Presence
 	Live        *LiveLogs
-	Progress    *Progress
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.
@@ -89,8 +87,6 @@ type Config struct {
 	WallClock func() time.Time
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
-	// MostMemory is shape.Needs.MostMemory for the sites that are online, with the coordinators' rules.
-	MostMemory func(needs *shape.Needs, wanted int64, features []string) int64
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
 	LogKey []byte
 

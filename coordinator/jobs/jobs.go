@@ -33,7 +33,6 @@ var (
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
-	Active(id string) *state.ActiveJob
 	Level() uint32 // the feature level of the cluster
 }
 
@@ -61,7 +60,6 @@ type Config struct {
 	Files       Files
 	Resumable   *resumable.Service
 	Live        *attempts.LiveLogs
-	Progress    *attempts.Progress
 	Definitions *definitions.Service
 	Guard       *auth.Guard
 	Notices     Notices
@@ -89,7 +87,6 @@ type Service struct {
 	updates jobLocks
 	members memberCache
 	shared  sharedReads
-	polled  polledJobs
 	runs    runStats
 
 	checkedFiles checkedFiles

@@ -3,6 +3,7 @@ package testenv
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -42,6 +43,15 @@ func (r Release) Programs(t testing.TB) Programs {
 	}
 
 	return buildOnce(t, "release-"+r.Commit, func(dir string) error {
-		return run(exec.Command(RepositoryPath("scripts/build-release"), r.Commit, dir))
+		complete := filepath.Join(dir, "complete")
+		if _, err := os.Stat(complete); err == nil {
+			return nil
+		}
+		const script = `git archive "$1" | tar -x -C "$2"
+			MAKEFLAGS= CGO_ENABLED=0 make -C "$2" build VERSION="$3"
+			cp "$2"/bin/* "$4" && touch "$5"`
+		cmd := exec.Command("sh", "-ec", script, "sh", r.Commit, t.TempDir(), r.Version(), dir, complete)
+		cmd.Dir = RepositoryPath(".")
+		return run(cmd)
 	})
 }

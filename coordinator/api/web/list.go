@@ -20,7 +20,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
-	"consort/shared/progress"
 	"consort/shared/uws"
 )
 
@@ -77,7 +76,6 @@ type row struct {
 	Created                        time.Time
 	Waited, Ran                    template.HTML
 	Input, Outcome                 string
-	Progress                       progress.Report
 	Failed, CanChange, IsSweep     bool
 }
 
@@ -313,10 +311,6 @@ func (l *jobList) row(j *state.Job) row {
 	}
 	if uws.Phase(j.Phase) != uws.Completed {
 		r.Outcome = l.Scheduler.Explain(j)
-	}
-	if r.Outcome == "" {
-		r.Progress = l.Jobs.Progress(j)
-		r.Outcome = r.Progress.String()
 	}
 	return r
 }
