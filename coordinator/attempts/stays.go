@@ -89,22 +89,13 @@ func SendRequests(st Viewer, disk Disk, results []state.Staying) (changes []*com
 		seen[key] = true
 		if err := disk.CheckRoom(bytes + r.Size); err == nil {
 			bytes += r.Size
-		} else if !isRevoked(st, r.Site) { // then the wish marks it as lost
+		} else if !state.IsRevoked(st.View, r.Site) { // then the request marks it as lost
 			noRoom = cmp.Or(noRoom, fmt.Errorf("result %s of job %s stays at the site %s: %w", r.Output, r.Job, r.Site, err))
 			continue
 		}
 		changes = append(changes, r.Command(command.ChangeStay_WANT))
 	}
 	return changes, noRoom
-}
-
-func isRevoked(st Viewer, name string) (revoked bool) {
-	err := st.View(func(v *state.View) error {
-		site, err := v.Site(name)
-		revoked = site.GetRevokedUs() > 0
-		return err
-	})
-	return err == nil && revoked
 }
 
 // hasStays reports whether the state has results that stay at a site.

@@ -145,7 +145,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 		problem = "a cookie must have its name, as in NAME=VALUE"
 	case c.Kind != siteapi.CredentialS3 && s.SessionToken != "":
 		problem = "only keys for S3 have a session token"
-	case s.SessionToken != "" && hasReadableEndpoint(c): // the secret key itself is never sent
+	case s.SessionToken != "" && hasUnencryptedEndpoint(c): // the secret key itself is never sent
 		problem = "a session token needs an endpoint with https://, because others can read what is sent by http"
 	default:
 		return s, nil
@@ -153,7 +153,7 @@ func cleanSecret(c *command.Credential, s userapi.CredentialSecret) (userapi.Cre
 	return s, invalid("%s", problem)
 }
 
-func hasReadableEndpoint(c *command.Credential) bool {
+func hasUnencryptedEndpoint(c *command.Credential) bool {
 	u, err := url.Parse(c.Endpoint)
 	return err != nil || isUnencrypted(u)
 }

@@ -100,7 +100,7 @@ func (s *Scheduler) wantStays(ctx context.Context, work *sync.WaitGroup) {
 // mustTravel reports whether the inputs of a job have to leave their site. A site that is offline could not send them.
 func (s *Scheduler) mustTravel(j stayingJob, online []shape.Site) bool {
 	home := slices.IndexFunc(online, func(site shape.Site) bool { return site.Name == j.where.Home })
-	if j.where.Home == "" || s.isRevoked(j.where.Home) { // then the wish marks them as lost
+	if j.where.Home == "" || state.IsRevoked(s.cfg.State.View, j.where.Home) { // then the request marks them as lost
 		return true
 	}
 	if home < 0 {
@@ -112,15 +112,6 @@ func (s *Scheduler) mustTravel(j stayingJob, online []shape.Site) bool {
 		return false
 	}
 	return slices.Contains(refusals, nil)
-}
-
-func (s *Scheduler) isRevoked(name string) (revoked bool) {
-	err := s.cfg.State.View(func(v *state.View) error {
-		site, err := v.Site(name)
-		revoked = site.GetRevokedUs() > 0
-		return err
-	})
-	return err == nil && revoked
 }
 
 // explainStays returns what a job waits for whose inputs have stayed at a site. It is empty for other jobs.

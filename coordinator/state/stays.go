@@ -76,6 +76,16 @@ func (v *View) WantedStay(job string, upload uint64) (Staying, error) {
 	return Staying{}, ErrNotFound
 }
 
+// IsRevoked reports whether the key of a site is revoked, so that it cannot send results any more. view is Store.View.
+func IsRevoked(view func(func(*View) error) error, site string) (revoked bool) {
+	err := view(func(v *View) error {
+		record, err := v.Site(site)
+		revoked = record.GetRevokedUs() > 0
+		return err
+	})
+	return err == nil && revoked
+}
+
 // JobsWithStays returns up to limit jobs of whose results a site has a copy, or has lost it.
 func (v *View) JobsWithStays(site string, limit int) (jobs []string, err error) {
 	prefix := keyStay(site, "")

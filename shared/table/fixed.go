@@ -215,7 +215,7 @@ func (f *fixedFile) isRow(line string) bool {
 	return strings.TrimSpace(line) != "" && (f.isMRT || !isComment(line) && !isRule && line != "[EOD]")
 }
 
-// cut returns the cells of a line. It is false if it cannot tell to which column a part of the line belongs.
+// cut returns the cells of a line. ok is false if a part of the line fits no column.
 func (f *fixedFile) cut(line string) (cells []string, ok bool) {
 	if f.separator != "" {
 		if trimmed := strings.TrimSpace(line); f.separator == "|" && strings.HasPrefix(trimmed, "|") {
