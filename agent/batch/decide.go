@@ -72,7 +72,7 @@ func decide(e evidence) Verdict {
 	}
 
 	cause, reason := e.knownCause()
-	neverStarted := e.started == nil && e.status.Start.IsZero() && e.record.Start.IsZero()
+	neverStarted := e.neverStarted()
 	fileDelay := e.fileDelay
 	if cause == Cancelled {
 		fileDelay = min(e.queryGap, fileDelay)
@@ -95,6 +95,10 @@ func decide(e evidence) Verdict {
 	v := e.alive()
 	v.State = Ending
 	return v
+}
+
+func (e evidence) neverStarted() bool {
+	return e.started == nil && e.status.Start.IsZero() && e.record.Start.IsZero()
 }
 
 // missingReason explains the end of a job that only disappeared.
@@ -175,11 +179,14 @@ func (e evidence) mayLearnCause() bool {
 	return min(e.exitFor, e.goneFor) < limit
 }
 
-// alive returns the status of a job that has not ended.
+// alive returns the status of a job that has not ended. The queue can list it as ended before its files were read.
 func (e evidence) alive() Verdict {
 	s := e.status
-	if s.State == "" {
+	switch {
+	case s.State == "", s.State == Ended && e.neverStarted():
 		s.State = Queued
+	case s.State == Ended:
+		s.State = Ending
 	}
 	if e.started.isComplete() && !e.requeued && s.State.waits() {
 		s.State, s.Reason = Running, "" // the queue's answer is older than the start

@@ -121,6 +121,9 @@ func TestDecide(t *testing.T) {
 		t.Run(c.situation, func(t *testing.T) {
 			e := c.seen
 			e.queryGap, e.fileDelay, e.maxMissing = 10*time.Second, time.Minute, 10*time.Minute
+			if v := decide(e); (v.State == Ended) != v.Record.Ended {
+				t.Errorf("before a look for the files: %+v, want the state ended only together with a record", v)
+			}
 			if e.status.State == Ended || e.status.State == "" {
 				e.goneFor = 1
 			}
