@@ -54,6 +54,8 @@ var ErrWrongWorkFolder = errors.New(
 
 // Agent is a running agent.
 type Agent struct {
+	downtime plannedDowntime
+
 	cfg    Config
 	logger *slog.Logger
 	boot   string // of this process, new at each start
@@ -185,7 +187,8 @@ func (a *Agent) openAll() (_ func() error, err error) {
 // newRuntime returns the part of the attempts' runtime that need not be opened.
 func (a *Agent) newRuntime() *attempt.Runtime {
 	return &attempt.Runtime{
-		Site: a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
+		Downtime: a.downtime.get,
+		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version},
 		Private:     a.cfg.PrivatePaths(),
 		Definitions: &attempt.Definitions{},

@@ -135,6 +135,7 @@ func (a *Agent) openBatch(dir string, opened *closers) error {
 	}
 	a.batch = batch.NewTracker(batch.TrackerConfig{
 		System: system, Work: a.rt.Dir, QueryGap: a.cfg.Batch.QueryGap, Logger: a.logger,
+		Pack: a.cfg.Batch.Pack, WholeNodes: a.cfg.Batch.WholeNodes,
 	})
 	return nil
 }

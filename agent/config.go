@@ -54,6 +54,8 @@ type Batch struct {
 	MemoryBytes int64         // memory for all attempts together; 0: all that the batch system has
 	Sandbox     string        // for local: SandboxAuto or SandboxNone; empty: SandboxAuto
 	QueryGap    time.Duration // shortest time between two queries of the batch system; 0: 10 s
+	Pack        bool          // equal jobs share batch jobs; no effect for local
+	WholeNodes  bool          // with Pack: each batch job gets a whole node, also if the batch system does not say so
 	MPI         []string      // command that starts a program once for each task; empty: the batch system's own
 
 	ParallelEnvironment string // for gridengine: gives a job several cores of one node; empty: smp
@@ -87,10 +89,13 @@ type configFile struct {
 
 type batchTable struct {
 	System string      `toml:"system"`
+	Pack   bool        `toml:"pack,omitempty"`
 	Slots  int         `toml:"slots,omitempty"`
 	Cores  int         `toml:"cores,omitempty"`
 	GPUs   int         `toml:"gpus,omitempty"`
 	Memory config.Size `toml:"memory,omitempty"`
+
+	WholeNodes bool `toml:"whole_nodes,omitempty"`
 
 	Sandbox  string          `toml:"sandbox,omitempty"`
 	QueryGap config.Duration `toml:"query_gap,omitempty"`
@@ -141,7 +146,7 @@ func LoadConfig(path string) (Config, error) {
 		Batch: Batch{
 			System: f.Batch.System, Slots: f.Batch.Slots, Cores: f.Batch.Cores, GPUs: f.Batch.GPUs,
 			MemoryBytes: int64(f.Batch.Memory), Sandbox: f.Batch.Sandbox, QueryGap: f.Batch.QueryGap.Std(), MPI: f.Batch.MPI,
-			ParallelEnvironment: f.Batch.ParallelEnvironment,
+			ParallelEnvironment: f.Batch.ParallelEnvironment, Pack: f.Batch.Pack, WholeNodes: f.Batch.WholeNodes,
 			Slurm: slurm.Settings{
 				Cluster: f.Batch.Cluster, Environment: f.Batch.Environment,
 				MemoryOption: f.Batch.MemoryOption, CoresOption: f.Batch.CoresOption, GPUsOption: f.Batch.GPUsOption,
@@ -194,6 +199,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("batch.mpi: %q is one argument; write each argument as a text of its own", c.Batch.MPI[0])
 	case len(c.Batch.MPI) > 0 && batchSystems[c.Batch.System].oneNode:
 		return fmt.Errorf("batch.mpi: the agent cannot start MPI programs with %s; leave the key out", c.Batch.System)
+	case c.Batch.WholeNodes && !c.Batch.Pack:
+		return errors.New("batch.whole_nodes: it has an effect only with packing; set batch.pack = true, or leave it out")
 	case len(c.SFTP) == 0:
 		return errors.New("sftp: missing; copy the table that the enrolment wrote")
 	}

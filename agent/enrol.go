@@ -142,6 +142,7 @@ func writeEnrolment(
 	if f.Batch.System == "" {
 		f.Batch.System = systemLocal
 	}
+	f.Batch.Pack = cfg.Batch.Pack && f.Batch.System != systemLocal // where it has no effect
 	f.Work, enrolled.Work, enrolled.System = cfg.Work, cfg.Work, f.Batch.System
 	if cfg.CAFile != "" {
 		if f.CA, err = filepath.Abs(cfg.CAFile); err != nil {

@@ -196,7 +196,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 		Definition: d.Name, Version: d.Version, Digest: lease.Definition.Digest, Owner: lease.Owner,
 		Draft: ids.IsDraft(lease.Definition.Version),
 		Cores: lease.Resources.Total().Cores, MemoryBytes: lease.Resources.Total().MemoryBytes,
-		Duration: time.Duration(lease.RunLimitSeconds) * time.Second, URLs: urls,
+		Duration: attempt.LeastWallTime(d, lease), URLs: urls,
 		Fits: func(rule *policy.Rule) bool {
 			return attempt.MissingCapability(d, lease, p.capabilities(PlacementOf(rule))) == ""
 		},
@@ -209,6 +209,7 @@ func (p *policyFile) allowLease(d *definition.Definition, lease *siteapi.Lease) 
 	permission, err := permissionOf(now, d)
 	rule := &now.Allow[number-1]
 	permission.Rule, permission.MaxOutput, permission.Placement = number, int64(rule.MaxOutput), PlacementOf(rule)
+	permission.MaxDuration = rule.MaxDuration.Std()
 	p.refusals.allowed(d, permission.Placement)
 	return permission, err
 }

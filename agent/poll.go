@@ -225,6 +225,7 @@ func (a *Agent) freeCapacity() siteapi.Capacity {
 // applyAnswer does what the answer to a poll requests. It reports whether there was anything new.
 func (a *Agent) applyAnswer(ctx context.Context, answer *siteapi.PollResponse) (news bool) {
 	news, a.answered = !a.answered, true
+	a.downtime.update(answer)
 	a.pusher.acceptNewHostKey(answer.SFTP, a.cfg.hostKeysFile())
 	a.pusher.SetServers(a.pusher.trusted(answer.SFTP))
 	if news {

@@ -64,7 +64,8 @@ func (r *refusals) allowed(d *definition.Definition, where batch.Placement) {
 		defaults, _ := d.Resources(nil)
 		usual := Trial{
 			Command: []string{"/bin/true"}, Placement: where,
-			Resources: siteapi.Resources(defaults), RunLimit: d.Duration.Default.Std(),
+			Resources: siteapi.Resources(defaults),
+			RunLimit:  definition.LeastWallTime(d.Duration.Default.Std(), d.ShortestPart()),
 		}
 		r.rules[key] = &refusedRule{usual: usual, smallest: usual}
 	}

@@ -79,6 +79,7 @@ func Try(ctx context.Context, job TryJob) (_ *attempt.Tried, err error) {
 func (a *Agent) openAlone(ctx context.Context, state, work string, opened *closers) (err error) {
 	a.rt = a.newRuntime()
 	a.rt.Dir, a.rt.SlotFreed = work, func() {}
+	a.cfg.Batch.Pack = false // a runner would outlive the folder
 	a.rt.Cache, err = staging.OpenCache(staging.CacheConfig{
 		Dir: filepath.Join(state, "cache"), MaxBytes: math.MaxInt64, Logger: a.logger,
 	})

@@ -88,6 +88,7 @@ func (s *Server) startBackground(context.Context) error {
 	s.replica.OnLeadership(s.beginLeaderWork, s.endLeaderWork)
 	b.startLoop(s.presence.Share(s.replica))
 	b.startLoop(s.live.Share(s.replica))
+	b.startLoop(s.progress.Share(s.replica))
 	if s.gossip != nil {
 		b.startLoop(s.nodes.Watch)
 		b.startLoop(func(ctx context.Context) {

@@ -39,6 +39,7 @@ import (
 	"consort/coordinator/replica"
 	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
+	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
@@ -96,6 +97,7 @@ type Server struct {
 	sites       *sites.Service
 	attempts    *attempts.Service
 	live        *attempts.LiveLogs
+	progress    *attempts.Progress
 	resumable   *resumable.Service
 	jobs        *jobs.Service
 	sweeps      *sweeps.Service
@@ -290,6 +292,7 @@ func (s *Server) buildServices(context.Context) error {
 // buildJobs creates the services for jobs and attempts, and the uploads.
 func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.live = attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
+	s.progress = attempts.NewProgress(s.hub, s.state.Active)
 	s.resumable = resumable.New(resumable.Config{
 		Node: s.identity.Node, Log: s.log, State: s.state, Disk: s.files, Guard: guard, Replica: s.replica, Port: s.port,
 		MaxSize: s.cfg.Files.maxUpload(), HasBucket: s.cfg.Files.S3 != nil, Key: s.secret.Key("ids of uploads"),
@@ -300,7 +303,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Files: s.allFiles, Live: s.live, Definitions: s.definitions,
 		Guard: guard, Notices: s.notices, Hub: s.hub, Logger: s.cfg.Logger.With("part", "jobs"),
 		WallClock: s.cfg.WallClock, Version: s.cfg.Version, Chains: &s.chains, Addresses: s.nodeURLs,
-		FormerLinks: s.formerLinks(),
+		FormerLinks: s.formerLinks(), Progress: s.progress,
 		Keys: jobs.Keys{
 			Secrets: s.secret.Key("secrets"), Requests: s.secret.Key("requests"), Results: s.secret.Key("shared results"),
 			FormerSecrets: s.former.Keys("secrets"),
@@ -320,7 +323,10 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
-		WallClock: s.cfg.WallClock,
+		WallClock: s.cfg.WallClock, Progress: s.progress,
+		MostMemory: func(needs *shape.Needs, wanted int64, features []string) int64 {
+			return s.scheduler.MostMemory(needs, wanted, features) // the scheduler is built later
+		},
 	})
 	leases.attempts = s.attempts
 	return nil

@@ -14,6 +14,7 @@
 //   - folder.go: the folder of an attempt
 //   - submit.go, await.go: the batch job
 //   - failure.go: whether the attempt failed, and in which class
+//   - part.go, checkpoint.go: when a code with checkpoints is stopped; the files that it saves, and finds again
 //   - outputs.go, upload.go: find the outputs, compare them with the limits, upload and seal them
 //   - finish.go, cancel.go: the last message about the attempt
 //   - contact.go, stall.go: no coordinator answers, or none accepts the outputs
@@ -88,6 +89,7 @@ type Attempt struct {
 	submittedAgain  bool       // see submitAgain
 	foundOutputs    []sentFile // nil: not searched yet
 	uploadBegun     bool       // by this process
+	logsStored      bool       // by this process, or it has tried that
 	awayNode        string     // could not complete the last upload
 	uploadStall     stallMeter
 	slow            slowState

@@ -48,10 +48,14 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	logs := a.newLiveLogs(ctx)
 	defer logs.stop()
 
+	progress := progressSender{a: a}
+	defer progress.stop()
+
 	job := a.batchJob()
 	job.MarkSubmitted()
 	contactCheck := time.NewTimer(0)
 	defer contactCheck.Stop()
+	downtimeCheck := a.downtimeChecks()
 
 	for {
 		seen := job.Verdict()
@@ -65,10 +69,15 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		if err := a.reportStatus(seen.Status, reports); err != nil {
 			return err
 		}
+		progress.startIfRunning(ctx)
 		select {
 		case <-a.wake:
 		case <-a.watched:
 			logs.start()
+		case <-downtimeCheck:
+			if a.stopBeforeDowntime() {
+				downtimeCheck = nil
+			}
 		case <-contactCheck.C: // not after each wake, since a cancel causes one
 			again, err := a.endWithoutContact()
 			if err != nil {

@@ -74,7 +74,7 @@ func MissingCapability(d *definition.Definition, lease *siteapi.Lease, has sitea
 	switch {
 	case short.Of != "":
 		return describeShortage(short)
-	case has.MaxSeconds > 0 && (lease.RunLimitSeconds == 0 || lease.RunLimitSeconds > has.MaxSeconds):
+	case has.MaxSeconds > 0 && (lease.RunLimitSeconds == 0 || int64(LeastWallTime(d, lease).Seconds()) > has.MaxSeconds):
 		return fmt.Sprintf("its run limit is longer than the %d s that jobs may run there", has.MaxSeconds)
 	case d.Run.Launcher != "" && !slices.Contains(has.Features, siteapi.FeatureMPI):
 		return "it needs MPI, which the site does not start"

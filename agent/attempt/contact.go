@@ -1,9 +1,12 @@
 package attempt
 
 import (
+	"context"
+	"errors"
 	"time"
 
 	"consort/shared/definition"
+	"consort/shared/retry"
 )
 
 // contactCheckInterval is the longest time between two calls of endWithoutContact.
@@ -15,7 +18,7 @@ const contactCheckInterval = 15 * time.Second
 // Without such a limit in the lease, the job continues, and its results are uploaded when a coordinator answers
 // again.
 func (a *Attempt) endWithoutContact() (again time.Duration, err error) {
-	limit := time.Duration(a.lease.SilenceSeconds) * time.Second
+	limit := a.silenceLimit()
 	if limit <= 0 {
 		return 24 * time.Hour, nil // the lease never changes
 	}
@@ -23,18 +26,46 @@ func (a *Attempt) endWithoutContact() (again time.Duration, err error) {
 	if left := limit - a.rt.Silence(); a.endedByAgent() == nil && left > 0 {
 		return min(left, contactCheckInterval), nil
 	}
+	return contactCheckInterval, a.cancelWithoutContact()
+}
 
-	if a.endedByAgent() == nil {
+func (a *Attempt) silenceLimit() time.Duration {
+	return time.Duration(a.lease.SilenceSeconds) * time.Second
+}
+
+// cancelWithoutContact saves why the job ends, and cancels it.
+func (a *Attempt) cancelWithoutContact() error {
+	if limit := a.silenceLimit(); a.endedByAgent() == nil {
 		a.logger.Warn("cancelling the job, because no coordinator has answered for too long", "limit", limit)
 		failure := failf(definition.ClassLost,
 			"site %s ended the job because it had no contact with the coordinators for %s", a.rt.Site, limit)
 		if err := a.save(a.stage(), a.rt.Journal.Put, func(d *entryData) { d.EndedByAgent = failure }); err != nil {
-			return 0, err
+			return err
 		}
 	}
 
 	a.batchJob().Cancel()
-	return contactCheckInterval, nil
+	return nil
+}
+
+var errNoContact = errors.New("no coordinator has answered for too long")
+
+// whileInContact returns the context for a submit. That of a packed job lasts for all its time in the queue, so it ends
+// with errNoContact when endWithoutContact would cancel the job.
+func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop func()) {
+	limit, job := a.silenceLimit(), a.batchJob()
+	if limit <= 0 {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for retry.Sleep(ctx, min(max(limit-a.rt.Silence(), time.Second), contactCheckInterval)) == nil {
+			if a.rt.Silence() >= limit && !job.Accepted().IsZero() {
+				cancel(errNoContact)
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 // endedByAgent returns why the agent cancelled the job, or nil.

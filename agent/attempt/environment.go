@@ -37,6 +37,8 @@ func (a *Attempt) defaultVariables(d *definition.Definition, cache string, hasSe
 		"CONSORT_CORES":      cores,
 		"CONSORT_MEMORY_MB":  strconv.FormatInt(a.lease.Resources.MemoryBytes>>20, 10),
 
+		"CONSORT_PROGRESS_FILE": a.dir.metaFile(progressFile),
+
 		"PATH":              policy.DefaultPath,
 		"HOME":              a.dir.home(),
 		"PWD":               a.dir.work(),

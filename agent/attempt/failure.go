@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"consort/agent/attempt/cause"
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
+	"consort/shared/siteapi"
 	"consort/shared/terminal"
 )
 
@@ -19,6 +21,8 @@ type Failure struct {
 	Message string           `json:"message"`
 	// Only with ClassLost: another work folder of the site may have the files.
 	Elsewhere bool `json:"elsewhere,omitempty"`
+	// Only with ClassStopped: the code has saved its state.
+	HasCheckpoint bool `json:"hasCheckpoint,omitempty"`
 
 	cause error // in this process only; may be nil
 }
@@ -75,10 +79,14 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
 	end.Reason = a.general(end.Reason)
+	if err := a.endOfPart(end, d); err != nil {
+		return err
+	}
 
 	switch end.Cause {
 	case batch.OverRunLimit:
-		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", a.runLimit())
+		whole := time.Duration(a.lease.EarlierSeconds+a.lease.RunLimitSeconds) * time.Second
+		return failf(definition.ClassRunLimit, "the job reached its run limit of %s", whole)
 	case batch.Cancelled:
 		if failure := a.endedByAgent(); failure != nil {
 			return failure
@@ -86,7 +94,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		// A person there decided that. Another attempt could run at the same site.
 		return failf(definition.ClassSiteConfig, "the job was cancelled at the site%s", reasonSuffix(end.Reason))
 	case batch.OutOfMemory:
-		return failf(definition.ClassDefinition, "the job needed more memory than the %d MiB it had%s",
+		return failf(definition.ClassDefinition, siteapi.MemoryFailure+" the %d MiB it had%s",
 			a.lease.Resources.MemoryBytes>>20, reasonSuffix(end.Reason))
 	case batch.NodeFailed:
 		return failf(definition.ClassSiteTransient, "the machine that ran the job failed%s", reasonSuffix(end.Reason))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/agent/journal"
+	"consort/shared/definition"
 	"consort/shared/failpoint"
 	"consort/shared/siteapi"
 )
@@ -112,10 +113,15 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 
 	var incomplete manifest
 	var err error
-	if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
-		if incomplete, err = a.sendIncompleteOutputs(ctx); err != nil {
-			return siteapi.FailRequest{}, err
-		}
+	outcome := outcomeFailed
+	if failure.Class == definition.ClassStopped {
+		failure, outcome = new(*failure), outcomeStopped
+		incomplete, err = a.sendCheckpoint(ctx, failure)
+	} else if !slices.Contains(a.lease.RetryClasses, failure.Class) { // otherwise another attempt follows
+		incomplete, err = a.sendIncompleteOutputs(ctx)
+	}
+	if err != nil {
+		return siteapi.FailRequest{}, err
 	}
 
 	// After the outputs, because noteOutputs can add to the standard error.
@@ -132,7 +138,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts,
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment
-		message.Fragment, err = a.signFragment(outcomeFailed, incomplete.hash, facts)
+		message.Fragment, err = a.signFragment(outcome, incomplete.hash, facts)
 	}
 	return message, err
 }

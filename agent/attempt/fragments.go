@@ -108,6 +108,7 @@ const (
 	outcomeCommitted = "committed"
 	outcomeFailed    = "failed"
 	outcomeCancelled = "cancelled"
+	outcomeStopped   = "stopped"
 )
 
 // signFragment returns this site's signed description of the attempt.

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -65,6 +66,9 @@ func (a *Attempt) mpi(d *definition.Definition) *software.MPI {
 	}
 	if a.rt.Wrapper.KeepRunLimit {
 		mpi.Task.RunLimit = a.runLimit()
+	}
+	if c := d.Checkpoint; c != nil { // a task that has saved its state must not end the others
+		mpi.Task.NoticeSignal, mpi.Task.OK = c.Signal, slices.Concat(d.Run.Exit.OK, []int{cmp.Or(c.Exit, d.Run.Exit.OK[0])})
 	}
 	return mpi
 }

@@ -15,6 +15,7 @@ import (
 
 	"consort/agent/client"
 	"consort/agent/jobfile"
+	"consort/shared/ids"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -41,10 +42,15 @@ func (a *Attempt) logFiles() []logFile {
 func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 	files := a.logFiles()
 	stored := make([]*siteapi.Log, len(files))
+	proofs := a.lease.EmptyLogs
+	if a.recovered || a.logsStored { // the coordinators may have lost the empty file
+		proofs = nil
+	}
+	a.logsStored = true
 	g, gctx := errgroup.WithContext(ctx)
 	for i, file := range files {
 		g.Go(func() (err error) {
-			stored[i], err = a.storeLog(gctx, file)
+			stored[i], err = a.storeLog(gctx, file, proofs[file.name])
 			return err
 		})
 	}
@@ -60,7 +66,8 @@ func (a *Attempt) storeLogs(ctx context.Context) ([]siteapi.Log, error) {
 	return logs, nil
 }
 
-func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error) {
+// storeLog sends one log. An empty one is not sent if there is a proof for that.
+func (a *Attempt) storeLog(ctx context.Context, k logFile, proofOfEmpty string) (*siteapi.Log, error) {
 	f, full, err := a.dir.open(k.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -82,6 +89,10 @@ func (a *Attempt) storeLog(ctx context.Context, k logFile) (*siteapi.Log, error)
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", k.name, err)
 		}
+	}
+
+	if full == 0 && proofOfEmpty != "" {
+		return &siteapi.Log{Name: k.name, SHA256: ids.EmptySHA256, Proof: proofOfEmpty}, nil
 	}
 
 	size := part.size()

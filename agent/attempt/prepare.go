@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -170,6 +171,12 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.placeCheckpoint(ctx, bundle.Definition, in.endings); err != nil {
+		return nil, err
+	}
+	if err := a.planPart(bundle.Definition, &permission); err != nil {
+		return nil, err
+	}
 	values.Inputs = in.paths
 	permission.Setup.Mount(in.dataFolders)
 	ownCache := a.provideCache(&permission)
@@ -186,6 +193,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
+		d.OwnBatchJob = bundle.Definition.Run.Launcher != "" || a.isNearDowntime()
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings
@@ -197,8 +205,9 @@ func (a *Attempt) loadDefinition(ctx context.Context) (*definition.Bundle, error
 	return a.rt.Definitions.get(ctx, a.rt.Client, a.rt.Cache, &a.lease)
 }
 
+// runLimit returns how long the code may run in this attempt.
 func (a *Attempt) runLimit() time.Duration {
-	return time.Duration(a.lease.RunLimitSeconds) * time.Second
+	return cmp.Or(a.data.Part.Limit, time.Duration(a.lease.RunLimitSeconds)*time.Second)
 }
 
 // placeholderValues returns the values of the definition's placeholders, except the inputs. If complete is false,
@@ -337,6 +346,7 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
 	}
+	p.Notice = a.notice(d)
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.dir.work(), stdin)
 	}

@@ -11,9 +11,9 @@ import (
 	"consort/shared/siteapi"
 )
 
-// reportDelay is how long a report waits for a newer one, which replaces it. For a job of a few milliseconds only the
+// reportDelay is how long a report waits for a newer one, which replaces it. For a job that is shorter, only the
 // commit is sent.
-const reportDelay = 25 * time.Millisecond
+const reportDelay = 100 * time.Millisecond
 
 // reporter informs the coordinators about the progress of an attempt. It sends only the latest state, and each state
 // once. Reports are for users who watch the job; the last message about the attempt has all that matters.

@@ -59,6 +59,8 @@ type Runtime struct {
 	Capabilities func(batch.Placement) siteapi.Capabilities
 	// Submitted gets the answer to each submit: nil, or the error. It may be nil.
 	Submitted func(lease *siteapi.Lease, where batch.Placement, err error)
+	// Downtime returns when the site's next planned downtime begins, or zero. It may be nil.
+	Downtime func() time.Time
 	// SlotFreed reports that the attempt needs no slot any more.
 	SlotFreed func()
 	// WaitForSlot waits for a free slot for an attempt that gave its own away, and calls its TakeSlot.
@@ -81,6 +83,7 @@ type Permission struct {
 	URLs      []string          // patterns of the URLs that inputs may be fetched from
 	MaxInput  int64             // bytes of one input that is fetched by its URL
 
+	MaxDuration time.Duration // of one attempt; 0: no limit
 	Data        []policy.Data // folders with inputs that need not be fetched
 	MaxUnpacked int64         // bytes of all inputs that are unpacked
 	ReadOnly    []string      // folders with data and software that no job may change

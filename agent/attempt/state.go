@@ -31,6 +31,7 @@ type entryData struct {
 	DataFolders   []string        `json:"dataFolders,omitempty"`   // see batch.Spec
 	CacheDir      string          `json:"cacheDir,omitempty"`      // see batch.Spec
 	CutNetwork    bool            `json:"cutNetwork,omitempty"`    // see batch.Spec
+	OwnBatchJob   bool            `json:"ownBatchJob,omitempty"`   // see batch.Spec
 	Failure       *Failure        `json:"failure,omitempty"`
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
@@ -38,6 +39,7 @@ type entryData struct {
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
+	Part          part              `json:"part,omitzero"`
 }
 
 func (a *Attempt) stage() journal.Stage {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/journal"
@@ -26,11 +27,11 @@ func (a *Attempt) submit(ctx context.Context) error {
 		a.rt.Audit.Submitted(a.auditEvent())
 	}
 
-	id := a.batchJob().Ref().ID
+	id, accepted := a.batchJob().Ref().ID, a.batchJob().Accepted()
 	// If a power cut destroys this entry, the job is found by its name.
 	err := a.save(journal.Submitted, a.rt.Journal.PutUnsynced, func(d *entryData) {
 		d.Facts.BatchID = id
-		d.Facts.Submitted = now()
+		d.Facts.Submitted = firstTime(accepted.UTC(), now())
 	})
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
@@ -61,13 +62,24 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 
 	reports := a.startReports(ctx)
 	defer reports.stop()
-	err := a.batchJob().Submit(ctx, func(reason string) {
-		facts := a.facts()
+	inContact, stop := a.whileInContact(ctx)
+	defer stop()
+	err := a.batchJob().Submit(inContact, func(reason string) {
+		stage, facts := "staging", a.facts()
 		facts.Reason = reason
-		reports.report("staging", facts)
+		if accepted := a.batchJob().Accepted(); !accepted.IsZero() {
+			stage, facts.Submitted, facts.Reason = "submitted", accepted.UTC(), a.rt.Site+": "+reason
+		}
+		reports.report(stage, facts)
 	})
+	if errors.Is(err, errNoContact) {
+		a.unanswered = true // a runner may have taken it
+		return a.cancelWithoutContact()
+	}
 	if a.rt.Submitted != nil {
-		a.rt.Submitted(&a.lease, a.data.Placement, err)
+		asked := a.lease
+		asked.RunLimitSeconds = int64(a.runLimit().Seconds())
+		a.rt.Submitted(&asked, a.data.Placement, err)
 	}
 	if errors.Is(err, batch.ErrRejected) { // the code has not started, and another site may take it
 		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
@@ -159,6 +171,13 @@ func (a *Attempt) findJob(ctx context.Context) (bool, error) {
 	return a.batchJob().Find(ctx)
 }
 
+// isNearDowntime reports whether the batch system might hold a shared batch job back until after a planned downtime,
+// because its wall time is longer than the attempt needs.
+func (a *Attempt) isNearDowntime() bool {
+	start := a.downtime()
+	return !start.IsZero() && time.Until(start) < a.runLimit()+time.Hour
+}
+
 // batchName returns the name of the job in the batch system.
 func (a *Attempt) batchName() string { return ids.BatchName(a.lease.Job, a.lease.Epoch) }
 
@@ -169,6 +188,7 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Dir: a.dir.meta(), WorkDir: a.dir.work(), TmpDir: a.dir.tmp(), ReadOnlyDir: a.dir.own(),
 		Wrapper: a.dir.metaFile(batch.WrapperFile), Owner: a.lease.Owner, DataFolders: a.data.DataFolders,
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
-		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork,
+		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
+		OwnBatchJob: a.data.OwnBatchJob,
 	}
 }

@@ -55,6 +55,11 @@ type Spec struct {
 	CacheDir string
 	// CutNetwork asks a sandbox for a network that has only the loopback interface.
 	CutNetwork bool `json:",omitempty"`
+	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get
+	// the signals of the batch system, and its wall time begins with it.
+	HasCheckpoint bool `json:",omitempty"`
+	// OwnBatchJob forbids packing, for example for an MPI launcher, which uses its batch job as a whole.
+	OwnBatchJob bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
@@ -210,6 +215,7 @@ type Partition struct {
 	NodeMemory  int64         // of the largest node, in bytes; 0: not known
 	GPUs        int           // on all nodes together
 	LongestWall time.Duration // greatest wall time of a job; 0: no limit
+	WholeNodes  bool          // each batch job gets its nodes for itself
 	Unavailable string        // why it starts no jobs now, for people; empty: it does
 
 	// Kinds are the nodes in operation, by their size. Empty: all are taken to be like the largest.

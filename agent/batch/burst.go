@@ -34,7 +34,7 @@ type arrivals struct {
 // Expect announces a job that is being prepared, so that equal jobs wait a moment and can form an array with it. They
 // do not wait for a long preparation. The caller must call done when the preparation has ended.
 func (t *Tracker) Expect(spec Spec) (done func()) {
-	if t.arraySystem == nil {
+	if t.arraySystem == nil && !t.cfg.Pack {
 		return func() {}
 	}
 	expect := func(limit time.Duration) {

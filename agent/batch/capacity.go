@@ -47,7 +47,7 @@ func (p Partition) and(q Partition) Partition {
 	}
 	p.Nodes, p.Cores, p.MemoryBytes = min(p.Nodes, q.Nodes), min(p.Cores, q.Cores), min(p.MemoryBytes, q.MemoryBytes)
 	p.NodeCores, p.NodeMemory, p.GPUs = min(p.NodeCores, q.NodeCores), min(p.NodeMemory, q.NodeMemory), min(p.GPUs, q.GPUs)
-	p.NodeGPUs = min(p.NodeGPUs, q.NodeGPUs)
+	p.NodeGPUs, p.WholeNodes = min(p.NodeGPUs, q.NodeGPUs), p.WholeNodes && q.WholeNodes
 	p.LongestWall, p.Kinds = siteapi.Lower(p.LongestWall, q.LongestWall), commonKinds(p.Kinds, q.Kinds)
 	a, b := p.Limits, q.Limits
 	p.Limits = siteapi.JobLimits{

@@ -22,6 +22,7 @@ const (
 // watchFiles looks for the files started and exit of all jobs, because the batch system reports a start and an end
 // late, and must not be asked often.
 func (t *Tracker) watchFiles(ctx context.Context) {
+	var looks cost
 	pause := lookGap
 	for retry.Sleep(ctx, pause) == nil {
 		begun := time.Now()
@@ -30,7 +31,8 @@ func (t *Tracker) watchFiles(ctx context.Context) {
 				t.readFiles(j)
 			}
 		}
-		pause = min(max(lookCost*time.Since(begun), lookGap), maxLookGap)
+		looks.add(begun, true)
+		pause = min(max(lookCost*looks.usual, lookGap), maxLookGap)
 	}
 }
 
@@ -42,9 +44,15 @@ func (t *Tracker) hasNews(j *Job) bool {
 	if j.evidence.started.isComplete() {
 		name = endedFile
 	}
+	isStale := j.folderIsStale()
 	t.mu.Unlock()
 	if gone {
 		return true
+	}
+	if isStale {
+		if f, err := os.Open(j.spec.Dir + "/."); err == nil {
+			f.Close()
+		}
 	}
 	_, err := os.Lstat(filepath.Join(j.spec.Dir, name))
 	if err != nil && name == endedFile {
@@ -66,6 +74,7 @@ func (t *Tracker) readFiles(j *Job) {
 		exit = nil
 	}
 	codeEnded := HasEnded(j.spec.Dir)
+	t.readPacked(j, started, exit != nil)
 
 	t.mu.Lock()
 	j.filesRead = begun

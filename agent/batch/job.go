@@ -44,6 +44,12 @@ type Job struct {
 	cancelAt   time.Time // when the next cancel is due
 	cancelWait retry.Backoff
 
+	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
+	peakBytes    int64     // of memory, as that runner has measured it
+	folderOpened time.Time // to see its new files
+	abortedAt    time.Time // when the file abort was first to be written
+	hasAbortFile bool      // that has succeeded
+
 	endedAt     time.Time // when the job was seen to have ended
 	recordAsked time.Time // when the last answered query of the accounting about the job began
 	hasRecord   bool      // the accounting has answered about the ended job
@@ -121,6 +127,7 @@ func (j *Job) Cancel() {
 	j.tracker.mu.Lock()
 	j.evidence.cancelled, j.submitted = true, true
 	j.tracker.mu.Unlock()
+	wake(j.tracker.packsWanted)
 	wake(j.tracker.queryWanted)
 }
 
@@ -143,7 +150,7 @@ func (j *Job) Find(ctx context.Context) (bool, error) {
 
 	j.beginSearch()
 	defer j.endSearch()
-	for _, await := range []func(context.Context) error{t.awaitQuery, t.awaitQuery, j.awaitAccounting} {
+	for _, await := range []func(context.Context) error{t.awaitQuery, t.awaitQuery, j.awaitAccounting, j.awaitTicket} {
 		if err := await(ctx); err != nil {
 			return false, err
 		}
@@ -257,7 +264,7 @@ func (j *Job) setID(id string) {
 // time, at most 30 s. A job of less than a minute does not wait. The caller holds mu.
 func (j *Job) recordWait() time.Duration {
 	r := j.verdict.Record
-	if !r.Ended || r.Start.IsZero() || r.End.Sub(r.Start) < time.Minute {
+	if !r.Ended || j.isPacked() || r.Start.IsZero() || r.End.Sub(r.Start) < time.Minute {
 		return 0
 	}
 	return min(r.End.Sub(r.Start)/10, 30*time.Second)
@@ -301,6 +308,9 @@ func (j *Job) update() (changed bool) {
 	}
 	if !j.tracker.direct && j.evidence.parallel { // the wrapper does not see the processes of all tasks
 		now.Record.CPUSeconds = j.evidence.record.CPUSeconds
+	}
+	if j.isPacked() {
+		now.Record.MaxRSSBytes = j.peakBytes
 	}
 
 	before := j.verdict

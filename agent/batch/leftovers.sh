@@ -12,7 +12,9 @@ find_leftovers() {
 	found=
 	others=
 	for process in /proc/[0-9]*; do
-		[ -O "$process" ] || continue
+		# Without access to its namespaces, neither its files nor its variables can be read, as outside a sandbox.
+		# Its root says nothing: that of a container can be a FUSE mount, which answers only inside.
+		[ "$process" != "/proc/$$" ] && [ -e "$process/ns/mnt" ] && [ -O "$process" ] || continue
 		if [ "$process/fd/$mark_fd" -ef "$mark_file" ] || [ "$process/fd/2" -ef "$stderr" ]; then
 			found="$found $process"
 		else
@@ -20,7 +22,7 @@ find_leftovers() {
 		fi
 	done
 	# shellcheck disable=SC2086 # a list
-	for process in $("$grep" -lsF "$mark" $others </dev/null); do found="$found ${process%/*}"; done
+	[ -z "$others" ] || for process in $("$grep" -lsF "$mark" $others </dev/null); do found="$found ${process%/*}"; done
 	[ -n "$found" ]
 }
 

@@ -118,6 +118,11 @@ func HasEnded(dir string) bool {
 // fs.ErrNotExist if the wrapper has not ended.
 func ReadExit(dir string) (*Exit, error) {
 	data, end, err := readMarker(dir, ExitFile)
+	if err == nil && len(data) == 0 {
+		if data, end, err = readMarker(dir, endedFile); errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w: it is empty", ErrMarker)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -84,15 +84,29 @@ func (t *Tracker) byJob(list []Status) map[string][]Status {
 	return byName
 }
 
-// history is System.History for jobs that may be members of arrays. Of several batch jobs of one attempt, the first one
-// to start counts: the wrapper starts a code only once.
+// history is System.History for jobs that may be members of arrays or packs. Of several batch jobs of one attempt, the
+// first one to start counts: the wrapper starts a code only once.
 func (t *Tracker) history(ctx context.Context, refs []Ref) (map[Ref]Record, error) {
-	jobOf := t.possibleRefs(refs)
-	records, err := t.system.History(ctx, slices.Collect(maps.Keys(jobOf)))
+	runnerOf := t.runnersOf(refs)
+	jobOf := t.possibleRefs(slices.DeleteFunc(refs, func(job Ref) bool { return runnerOf[job].Name != "" }))
+	asked := slices.Collect(maps.Keys(jobOf))
+	for _, runner := range runnerOf {
+		if !slices.Contains(asked[len(jobOf):], runner) {
+			asked = append(asked, runner)
+		}
+	}
+
+	records, err := t.system.History(ctx, asked)
 	found := make(map[Ref]Record, len(records))
 	for ref, r := range records {
-		if old := found[jobOf[ref]]; old.Start.IsZero() || !r.Start.IsZero() && r.Start.Before(old.Start) {
-			found[jobOf[ref]] = r
+		job, isOwn := jobOf[ref]
+		if old := found[job]; isOwn && (old.Start.IsZero() || !r.Start.IsZero() && r.Start.Before(old.Start)) {
+			found[job] = r
+		}
+	}
+	for job, runner := range runnerOf {
+		if r, exists := records[runner]; exists {
+			found[job] = r
 		}
 	}
 	return found, err

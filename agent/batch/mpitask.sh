@@ -19,6 +19,8 @@ make_pipe() (
 before_start() {
 	consort_started=${CONSORT_STARTED:-} consort_keeper=''
 	unset CONSORT_STARTED
+	consort_notice=@NOTICE@
+	[ "${consort_notice:-USR1}" = USR1 ] || trap '' USR1 # launchers send it to the program too
 	consort_words=$(make_pipe) || return 0
 	keep_words >"$consort_words" <"$consort_words.pipe" &
 	consort_keeper=$!
@@ -32,11 +34,22 @@ end_code() {
 	for process in $found; do kill -s "$1" "${process#/proc/}"; done
 }
 
+# pass_notice SIGNAL: asks the program to save its state. A preemption may signal only the tasks, and not the wrapper.
+pass_notice() {
+	[ "$1" != TERM ] || cause=signal
+	has_failed_task || [ -e "$dir/notice" ] || echo batch-system >"$dir/notice"
+	forward "$consort_notice"
+}
+
 after_start() {
 	if [ -n "$consort_keeper" ]; then
 		exec <"$consort_words"
 		rm -f "$consort_words" "$consort_words.pipe"
 		stderr=/proc/$consort_keeper/fd/0
+	fi
+	if [ -n "$consort_notice" ]; then
+		trap 'pass_notice USR1' USR1
+		trap 'pass_notice TERM' TERM
 	fi
 	if [ -n "${APPTAINER_CONTAINER:-}" ] && has_failed_task; then forward TERM; fi
 

@@ -136,7 +136,7 @@ func (t *Tracker) hasWork() bool {
 			return true
 		}
 	}
-	return false
+	return len(t.packs) > 0
 }
 
 // queryQueue gets the list of all jobs and compares it with the followed ones.
@@ -148,6 +148,8 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 		return err
 	}
 	byName := t.byJob(list)
+	t.addPacked(list, byName)
+	t.compareRunners(ctx, list, begun)
 	isListed := map[string]bool{}
 	for _, s := range list {
 		isListed[s.Name] = true
@@ -251,7 +253,7 @@ func (j *Job) noteLive(listed []Status, real int) {
 	isOver := j.verdict.Record.Ended || j.closed
 	j.live, j.surplus, j.ambiguous = nil, nil, j.ambiguous || len(listed) > 1
 	for i, s := range listed {
-		if s.State == Ended {
+		if s.State == Ended || isPackName(s.Name) && !j.mustEndRunner(s) {
 			continue
 		}
 		j.live = append(j.live, s.Ref)
@@ -357,8 +359,12 @@ func (j *Job) noteRecord(r Record) {
 	if !r.Ended {
 		return
 	}
+	if j.isPacked() {
+		cause := causeInRunner(j.runner, r.Cause) // the figures are those of all its attempts
+		r = Record{Ended: true, ID: r.ID, Cause: cause, Reason: r.Reason, End: r.End, Node: r.Node}
+	}
 	j.evidence.record = r
-	if end := &j.verdict.Record; end.Ended {
+	if end := &j.verdict.Record; end.Ended && !j.isPacked() {
 		end.MaxRSSBytes, end.CPUSeconds = r.MaxRSSBytes, max(end.CPUSeconds, r.CPUSeconds)
 		j.hasRecord = true
 	}

@@ -30,18 +30,25 @@ type submission struct {
 	alone   bool // it must not be in an array
 }
 
-// Submit submits the job. While the batch system takes no jobs, Submit waits and calls waiting with the reason. After
-// an error other than ErrRejected, the batch system may have the job, and the caller must call Find before it submits
-// again.
+// Submit submits the job. While the batch system takes no jobs, Submit waits and calls waiting with the reason. It
+// does the same while the job waits for a shared batch job; see Accepted. After an error other than ErrRejected, the
+// batch system may have the job, and the caller must call Find before it submits again.
 func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	t := j.tracker
 	if t.direct {
 		return j.accept(t.system.Submit(ctx, []Spec{j.spec})[0])
 	}
 
+	// The adapter refuses a wrong job, but does not see the members of an array or a pack.
+	canShare := (t.arraySystem != nil || t.cfg.Pack) && j.spec.Validate() == nil && CheckWrapper(j.spec.Wrapper) == nil
+	if canShare && t.cfg.Pack {
+		if isPacked, err := j.submitPacked(ctx, waiting); isPacked || err != nil {
+			return err
+		}
+	}
+
 	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
-	// The adapter refuses a wrong job, but does not see the members of an array.
-	s.alone = t.arraySystem == nil || j.spec.Validate() != nil || CheckWrapper(j.spec.Wrapper) != nil
+	s.alone = t.arraySystem == nil || !canShare
 	t.mu.Lock()
 	j.ref.Submitted = s.arrived
 	t.bursts.arrive(s, t.submits)
@@ -61,6 +68,14 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// Accepted returns when the job began to wait in the queue. It is zero before that, and for a job that an earlier
+// process has submitted.
+func (j *Job) Accepted() time.Time {
+	j.tracker.mu.Lock()
+	defer j.tracker.mu.Unlock()
+	return j.acceptedAt
 }
 
 // accept stores the answer to the submit.
@@ -93,7 +108,7 @@ func (t *Tracker) sendSubmits(ctx context.Context) {
 		next, isArray, left := t.nextSubmits()
 		if len(next) == 0 {
 			pause = 0
-			t.awaitSubmit(ctx, left)
+			awaitWake(ctx, t.submitWanted, left)
 			continue
 		}
 		t.submitAll(ctx, next, isArray, &calls)
@@ -101,13 +116,13 @@ func (t *Tracker) sendSubmits(ctx context.Context) {
 	}
 }
 
-// awaitSubmit waits for a new submission, at most for a time.
-func (t *Tracker) awaitSubmit(ctx context.Context, limit time.Duration) {
+// awaitWake waits for a call of wake, at most for a time.
+func awaitWake(ctx context.Context, wanted chan struct{}, limit time.Duration) {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
-	case <-t.submitWanted:
+	case <-wanted:
 	case <-timer.C:
 	}
 }

@@ -26,6 +26,8 @@ type Task struct {
 	Dir      string        // the wrapper's folder, by the path that the task sees
 	OK       []int         // the exit codes that mean success; empty: 0
 	RunLimit time.Duration // as in Program
+	// NoticeSignal is Notice.Signal. The task gets it in place of the USR1 that the launcher passes on.
+	NoticeSignal string
 }
 
 // Command returns the command to put between an MPI launcher and its program. It does for one task what the wrapper
@@ -36,7 +38,8 @@ func (t Task) Command() []string {
 	if len(t.OK) > 0 {
 		ok = strings.Trim(fmt.Sprint(t.OK), "[]")
 	}
-	role := strings.NewReplacer("@OK@", ok, "@LIMIT@", limitScript(t.RunLimit), "@PAUSE@", fmt.Sprint(silentSeconds))
+	role := strings.NewReplacer("@OK@", ok, "@LIMIT@", limitScript(t.RunLimit), "@PAUSE@", fmt.Sprint(silentSeconds),
+		"@NOTICE@", quote(t.NoticeSignal))
 	return taskCommand(t.Dir, role.Replace(mpiTaskText))
 }
 

@@ -51,7 +51,7 @@ func TestStatusOfTasks(t *testing.T) {
 // TestControlGroups has invented files. The names of version 2 follow the source of Slurm 26.05.
 func TestControlGroups(t *testing.T) {
 	const scope, task = "/system.slice/slurmstepd.scope/", "/step_batch/user/task_0"
-	function := regexp.MustCompile(`(?ms)^killed_for_memory\(\).*?^}`).FindString(wrapperText)
+	function := regexp.MustCompile(`(?ms)^count_memory_kills\(\).*?^killed_for_memory\(\).*?^}`).FindString(wrapperText)
 	for group, want := range map[string]bool{
 		scope + "job_17" + task: true, scope + "s5K1KKYAYG5D00" + task: true,
 		scope + "job_18" + task: false, "/system.slice/sshd.service": false,
@@ -67,6 +67,19 @@ func TestControlGroups(t *testing.T) {
 		cmd.Dir, cmd.Env = dir, []string{"SLURM_JOB_ID=17"}
 		if got := cmd.Run() == nil; got != want {
 			t.Errorf("in %s, the kill counts for job 17: %t, want %t", group, got, want)
+		}
+	}
+}
+
+// TestSharedControlGroup counts a kill for memory only for the attempt that it has ended.
+func TestSharedControlGroup(t *testing.T) {
+	rule := regexp.MustCompile(`(?ms)^kills=0$.*?^}`).FindString(wrapperText)
+	for end, want := range map[string]bool{
+		"count=2 status=137": true, "count=2 status=0": false, "count=2 status=1": false, "count=1 status=137": false,
+	} {
+		script := "CONSORT_LANE=shared count=1\ncount_memory_kills() { kills=$count; }\n" + rule + "\n" + end
+		if got := exec.Command("sh", "-c", script+"\nkilled_for_memory").Run() == nil; got != want {
+			t.Errorf("with one earlier kill and %s, the kill counts: %t, want %t", end, got, want)
 		}
 	}
 }

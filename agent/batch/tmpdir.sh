@@ -1,4 +1,4 @@
-# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh
+# shellcheck shell=sh disable=SC2154,SC3013 # a part of wrapper.sh
 
 local_tmp= # folder for temporary files on the node
 tmp_link= # short path to the temporary files
@@ -33,7 +33,9 @@ on_nodes() {
 
 # The path of a socket has at most 107 bytes. A link makes a long path short, and the files stay on their disk. It
 # leads to the parent folder, because commands such as find do not follow a link at the end of a path.
-if [ "${#tmp}" -gt 50 ]; then
+if [ "${#tmp}" -gt 50 ] && [ "${CONSORT_TMP_LINK:-}" -ef "${tmp%/*}" ]; then
+	tmp=$CONSORT_TMP_LINK/${tmp##*/}
+elif [ "${#tmp}" -gt 50 ]; then
 	random=$$
 	[ ! -r /proc/sys/kernel/random/uuid ] || read -r random </proc/sys/kernel/random/uuid
 	for place in /tmp /var/tmp /dev/shm; do

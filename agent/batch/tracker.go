@@ -15,6 +15,9 @@ type TrackerConfig struct {
 	Logger *slog.Logger // nil: nothing is logged
 	Work   string       // the work folder, which contains the folders of all jobs; empty: no arrays are submitted
 
+	Pack       bool // equal jobs share batch jobs; it needs Work, and a System that is no Notifier
+	WholeNodes bool // with Pack: all partitions give whole nodes, also if the System does not say so
+
 	// QueryGap is the shortest time between two queries of the queue, and between two of the accounting. After a slow
 	// answer, the pause is longer. 0: 10 s.
 	QueryGap time.Duration
@@ -57,6 +60,8 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - group.go: submit equal jobs as one native array; array.go has its files
 //   - burst.go: how long a job waits for partners of an array
 //   - members.go: find the members of arrays in queue and accounting
+//   - pack.go: let equal jobs share batch jobs. tickets.go has the jobs that wait for one, runners.go submits and
+//     dismisses these batch jobs, packfiles.go watches their files, and packed.go follows the jobs that run in them
 //   - starts.go: notice that no job starts any more
 //   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
 //   - pacer.go: the pauses between calls
@@ -74,6 +79,10 @@ type Tracker struct {
 	submitWanted chan struct{} // a value makes sendSubmits work now
 	recordWanted chan struct{} // a value makes watchAccounting work now
 
+	packsWanted   chan struct{} // a value ends a long pause of watchPacks
+	runnersWanted chan struct{} // a value makes sendRunners work now
+	tooLongToPack sync.Once     // logs that
+
 	mu       sync.Mutex
 	jobs     map[string]*Job      // by name
 	submits  []*submission        // in the order of their arrival
@@ -83,6 +92,10 @@ type Tracker struct {
 	bursts      bursts
 	arrays      map[string][]member  // by the name of the array
 	arrayLimits map[string]sizeLimit // by placement
+
+	packs       map[string]*pack     // by name
+	tickets     map[string]*ticket   // by Spec.key
+	runnerPause map[string]time.Time // by placement: no runners are submitted before
 
 	starts           starts
 	capacityProblem  string    // why the batch system does not say what it has; empty: it does
@@ -103,6 +116,13 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		queryWanted: make(chan struct{}, 1), submitWanted: make(chan struct{}, 1), recordWanted: make(chan struct{}, 1),
 		answered: make(chan struct{}), bursts: bursts{map[string]expectation{}, map[kind]arrivals{}},
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
+		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]time.Time{},
+		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
+	}
+	if direct || cfg.Work == "" {
+		t.cfg.Pack = false
+	} else {
+		t.loadPacks()
 	}
 	if system, ok := cfg.System.(ArraySubmitter); ok && cfg.Work != "" {
 		t.arraySystem = system
@@ -125,6 +145,8 @@ func (t *Tracker) Run(ctx context.Context) {
 		wg.Go(func() { t.watchFiles(ctx) })
 		wg.Go(func() { t.sendSubmits(ctx) })
 		wg.Go(func() { t.sweepArrays(ctx) })
+		wg.Go(func() { t.watchPacks(ctx) })
+		wg.Go(func() { t.sendRunners(ctx) })
 	}
 }
 

@@ -30,7 +30,7 @@ const (
 	// could not start. It has no output of the code.
 	LogFile = "batch.log"
 
-	endedFile = "exit.new" // the first name of ExitFile, when the code has ended
+	endedFile = "exit.new" // written when the code has ended; it has the content of an empty ExitFile
 )
 
 // Environment variables that the wrapper sets, even if Program.Env has them. They identify the processes of an
@@ -42,6 +42,10 @@ const (
 
 // IDVariable is the environment variable in which an adapter can give the wrapper the id of its batch job.
 const IDVariable = "CONSORT_BATCH_ID"
+
+// TmpLinkVariable is the environment variable in which an adapter can give the wrapper a short link to the parent of
+// Program.TmpDir. That saves the two processes with which the wrapper makes and removes one.
+const TmpLinkVariable = "CONSORT_TMP_LINK"
 
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
@@ -73,6 +77,8 @@ type Program struct {
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
+	// Notice is set for a code with checkpoints. RunLimit is then that of this part.
+	Notice Notice
 
 	// HasTasks is whether Args start an MPI launcher, which runs the command of a Task.
 	HasTasks bool
@@ -213,15 +219,19 @@ func (p Program) script(dir string) string {
 	environment := quoteAll(append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch))
 
 	return strings.NewReplacer(
-		"@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
+		"@ID@", idText, "@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@SESSION@", p.newSession(), "@LIMIT@", limitScript(p.RunLimit), "@SIGNALS@", signalsText,
+		"@SESSION@", p.newSession(), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
+		"@SIGNALS@", signalsText+p.noticeScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
-		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.Args),
+		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.command()),
 	).Replace(wrapperText)
 }
+
+//go:embed id.sh
+var idText string
 
 //go:embed signals.sh
 var signalsText string

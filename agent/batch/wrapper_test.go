@@ -301,6 +301,33 @@ func TestFullDiskAtEnd(t *testing.T) {
 	})
 }
 
+// fewFiles mounts a disk with room for few files, as with a quota.
+func fewFiles(t *testing.T, dir string) {
+	t.Helper()
+	testenv.NeedRoot(t, "to mount a small disk")
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "nr_inodes=30"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+}
+
+// makeFiles is a script that creates files until there is no room for another one.
+const makeFiles = `i=0; while touch file$i; do i=$((i + 1)); done`
+
+// TestRoomForOneFile: that is enough to report the end.
+func TestRoomForOneFile(t *testing.T) {
+	shells(t, func(t *testing.T, shell []string) {
+		a := newAttempt(t, shell, "sh", "-c", makeFiles+"; rm file0")
+		fewFiles(t, a.dir)
+		if err := os.Mkdir(a.WorkDir, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if e := a.run(t); e.Status != 0 || e.Error != "" {
+			t.Errorf("%+v", e)
+		}
+	})
+}
+
 // TestFolderRemovedByCode: the wrapper does not wait for disk space if the code has removed the folder.
 func TestFolderRemovedByCode(t *testing.T) {
 	shells(t, func(t *testing.T, shell []string) {

@@ -84,6 +84,15 @@ func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (si
 	return answer, err
 }
 
+// Progress sends once what the code reports about its progress.
+func (c *Client) Progress(ctx context.Context, ref Ref, report siteapi.ProgressRequest) error {
+	r, err := jsonRequest(path(ref, "progress"), report, smallTimeout)
+	if err != nil {
+		return err
+	}
+	return c.call(ctx, r, new(siteapi.Answer))
+}
+
 // Offsets returns how much of each file a node has, and its hash. See also IsAway.
 func (c *Client) Offsets(ctx context.Context, ref Ref, node string, paths []string) (siteapi.OffsetResponse, error) {
 	var answer siteapi.OffsetResponse

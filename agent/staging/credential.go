@@ -12,6 +12,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -63,9 +64,6 @@ func (r *Rules) send(t http.RoundTripper, req *http.Request) (*http.Response, er
 	return resp, err
 }
 
-// emptySHA256 is the hash of the body of a GET request.
-const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-
 func withCredential(req *http.Request, c *siteapi.Credential, region string) *http.Request {
 	req = req.Clone(req.Context())
 	switch c.Kind {
@@ -77,7 +75,7 @@ func withCredential(req *http.Request, c *siteapi.Credential, region string) *ht
 		req.SetBasicAuth(c.User, c.Secret)
 	case siteapi.CredentialS3:
 		// Only the signer of the library is used. Its client would also look for keys of this machine.
-		req.Header.Set("X-Amz-Content-Sha256", emptySHA256)
+		req.Header.Set("X-Amz-Content-Sha256", ids.EmptySHA256)
 		return signer.SignV4(*req, c.User, c.Secret, c.SessionToken, region)
 	}
 	return req

@@ -13,7 +13,7 @@ import (
 )
 
 func enrolCommand() *cobra.Command {
-	cfg := agent.EnrolConfig{Version: version}
+	cfg := agent.EnrolConfig{Version: version, Batch: agent.Batch{Pack: true}}
 	var tokenFile string
 	cmd := &cobra.Command{
 		Use:     "enroll",

@@ -45,6 +45,7 @@ func TestSlurm(t *testing.T) {
 		"lost submit":                w.testLostSubmit,
 		"refused":                    w.testRefused,
 		"arrays":                     w.testArrays,
+		"packing":                    w.testPacking,
 	})
 	s.checkCalls(t, 7)
 	t.Run("frozen controller", s.testFrozenController)

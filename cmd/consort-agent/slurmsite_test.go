@@ -49,6 +49,7 @@ func (w *slurmWorld) newSite(t *testing.T, rule ...string) *slurmSite {
 	s.work = filepath.Join(s.dir, "work")
 	s.changeConfig(`(?m)^state = .*$`, "state = '"+filepath.Join(s.dir, "state")+"'\nwork = '"+s.work+"'")
 	s.changeConfig(`(?m)^system = .*$`, "system = 'slurm'")
+	s.changeConfig(`(?m)^pack = true$`, "pack = false") // most tests count the batch jobs of an attempt
 	policy := agenttest.AllowCode + strings.Join(rule, "\n") + "\n"
 	if err := os.WriteFile(filepath.Join(filepath.Dir(s.config), "policy.toml"), []byte(policy), 0o600); err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func TestGuidesForAuthors(t *testing.T) {
 	}
 	useDebianPython(t, filepath.Join(dev.dir, "data", "agent", "policy.toml"))
 
-	run := func(t *testing.T, text string) {
+	run := func(t *testing.T, text string, variables ...string) {
 		steps := snippets(t, text)
 		if len(steps) == 0 {
 			t.Fatal("no block is marked to be run")
@@ -36,9 +36,12 @@ func TestGuidesForAuthors(t *testing.T) {
 			blocks = append(blocks, s.text)
 		}
 		env := []string{"PATH=" + bin + ":/usr/bin:/bin", "HOME=" + dev.dir, "TMPDIR=" + dev.dir, "prefix=" + conda}
-		startShell(t, dev.dir, env, "sh", "-u").run(t, blocks, steps)
+		startShell(t, dev.dir, append(env, variables...), "sh", "-u").run(t, blocks, steps)
 	}
 	t.Run("Publishing", func(t *testing.T) { run(t, readPage(t, "docs/authors/publishing.md")) })
+	t.Run("Checkpoints", func(t *testing.T) {
+		run(t, readPage(t, "docs/authors/checkpoints.md"), "rebound="+testenv.NeedRebound(t))
+	})
 	for _, recipe := range strings.Split(readPage(t, "docs/authors/recipes.md"), "\n## ")[1:] {
 		title, _, _ := strings.Cut(recipe, "\n")
 		t.Run(title, func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"net"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -140,6 +141,8 @@ type Server struct {
 	cfg     Config
 	app     *fiber.App
 	metrics *metrics
+
+	validHost atomic.Pointer[string] // the last one that isValidHost has accepted
 	// base is the context of all requests. It ends after the StopTimeout.
 	base   context.Context
 	cancel context.CancelFunc

@@ -2,16 +2,27 @@ package api
 
 import (
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // metrics measures requests by the pattern of their route. Paths would give a time series for each job.
-type metrics struct{ duration *prometheus.HistogramVec }
+type metrics struct {
+	duration *prometheus.HistogramVec
+
+	mu     sync.RWMutex
+	series map[series]prometheus.Observer // of duration, which takes long to find them
+}
+
+type series struct {
+	method, route string
+	statusClass   int
+}
 
 func newMetrics(r prometheus.Registerer) *metrics {
-	m := &metrics{duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+	m := &metrics{series: map[series]prometheus.Observer{}, duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "consort_http_request_seconds",
 		Help:    "Time from the header of a request to its answer, waits included.",
 		Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10, 60},
@@ -23,5 +34,15 @@ func newMetrics(r prometheus.Registerer) *metrics {
 }
 
 func (m *metrics) observe(method, route string, status int, took time.Duration) {
-	m.duration.WithLabelValues(method, route, strconv.Itoa(status/100)+"xx").Observe(took.Seconds())
+	key := series{method, route, status / 100}
+	m.mu.RLock()
+	observer := m.series[key]
+	m.mu.RUnlock()
+	if observer == nil {
+		observer = m.duration.WithLabelValues(method, route, strconv.Itoa(key.statusClass)+"xx")
+		m.mu.Lock()
+		m.series[key] = observer
+		m.mu.Unlock()
+	}
+	observer.Observe(took.Seconds())
 }

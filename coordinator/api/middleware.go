@@ -39,7 +39,7 @@ var validRequestID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 func (s *Server) handleRequest(c *fiber.Ctx) error {
 	begun := time.Now()
 	id := c.Get(requestIDHeader)
-	if !validRequestID.MatchString(id) {
+	if id == "" || !validRequestID.MatchString(id) {
 		id = ids.NewKey()
 	}
 	request.SetInfo(c, &request.Info{ID: id, Principal: auth.Principal{Anonymous: true}, Client: s.clientAddress(c)})
@@ -90,6 +90,18 @@ func (s *Server) logRequest(c *fiber.Ctx, took time.Duration) {
 
 var validHost = regexp.MustCompile(`^(\[[0-9A-Fa-f:.]{2,45}\]|[A-Za-z0-9._-]{1,253})(:[0-9]{1,5})?$`)
 
+// isValidHost reports whether a host is well formed. Most requests name the same one as the request before.
+func (s *Server) isValidHost(host []byte) bool {
+	if last := s.validHost.Load(); last != nil && *last == string(host) {
+		return true
+	}
+	if !validHost.Match(host) {
+		return false
+	}
+	s.validHost.Store(new(string(host)))
+	return true
+}
+
 // checkProtocol refuses ambiguous requests. A proxy could read them in another way than this server, and so forward
 // what it should refuse.
 func (s *Server) checkProtocol(c *fiber.Ctx) error {
@@ -100,7 +112,7 @@ func (s *Server) checkProtocol(c *fiber.Ctx) error {
 		problem = "unsupported protocol version; supported: HTTP/1.1 and HTTP/1.0"
 	case header.ContentLength() == -1 && hasHeader(header.RawHeaders(), "content-length"):
 		problem = "the request has both Content-Length and Transfer-Encoding; send only one of them"
-	case len(header.Host()) > 0 && !validHost.Match(header.Host()):
+	case len(header.Host()) > 0 && !s.isValidHost(header.Host()):
 		problem = "the Host header is malformed"
 	case len(header.Host()) > 0 && !bytes.Equal(c.Context().URI().Host(), header.Host()) &&
 		!validHost.Match(c.Context().URI().Host()):

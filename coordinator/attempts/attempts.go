@@ -24,6 +24,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
+	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/uploads"
@@ -79,6 +80,7 @@ type Config struct {
 	Definitions *definitions.Service
 	Presence    *sites.Presence
 	Live        *LiveLogs
+	Progress    *Progress
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.
@@ -87,6 +89,8 @@ type Config struct {
 	WallClock func() time.Time
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
+	// MostMemory is shape.Needs.MostMemory for the sites that are online, with the coordinators' rules.
+	MostMemory func(needs *shape.Needs, wanted int64, features []string) int64
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
 	LogKey []byte
 

@@ -11,7 +11,7 @@ import (
 
 // Commit makes the results visible and the job COMPLETED, in one entry of the log. It can be repeated.
 func (s *Service) Commit(ctx context.Context, a Attempt, r siteapi.CommitRequest) (siteapi.Answer, error) {
-	if err := s.checkLogs(a, r.Facts); err != nil {
+	if err := s.checkLogs(ctx, a, r.Facts); err != nil {
 		return siteapi.Answer{}, err
 	}
 	manifest, err := s.readManifest(ctx, a, r.Parts, r.Hash, true)

@@ -37,8 +37,8 @@ func (e *MissingFile) Error() string {
 
 func (e *MissingFile) Unwrap() error { return e.Err }
 
-// Content opens a file that the attempt needs: an input, a file in one, or a file of its definition. Any other file is
-// ErrNotFound, so that a site sees only what its leases name.
+// Content opens a file that the attempt needs: an input, a file in one, or a file of its definition or checkpoint. Any
+// other file is ErrNotFound, so that a site sees only what its leases name.
 func (s *Service) Content(ctx context.Context, a Attempt, sha256 string) (*content.Reader, error) {
 	j, _, err := s.openAttempt(ctx, a)
 	if err != nil {
@@ -95,6 +95,15 @@ func describeFile(v *state.View, j *state.Job, spec *state.Spec, sha256 string) 
 	for _, f := range d.Files {
 		if f.Sha256 == sha256 {
 			return definitionFile(d, f), nil
+		}
+	}
+	saved, err := v.CheckpointFiles(j)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range saved {
+		if f.Sha256 == sha256 && !f.IsFolder() {
+			return &MissingFile{Name: fmt.Sprintf("file %.100s of the checkpoint", f.Path)}, nil
 		}
 	}
 	return nil, fmt.Errorf("%w: the lease names no such content", command.ErrNotFound)

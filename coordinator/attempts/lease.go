@@ -64,7 +64,11 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 		}
 		lease = s.makeLease(j, a, spec, d)
 		s.addCredentials(lease)
-		return nil
+		if err := s.checkRaisedMemory(j, a, spec); err != nil {
+			return err
+		}
+		s.addEmptyLogs(v, lease)
+		return addCheckpoint(v, j, lease)
 	})
 	return lease, err
 }
@@ -72,12 +76,11 @@ func (s *Service) readLease(ref siteapi.AttemptRef) (lease *siteapi.Lease, err e
 func (s *Service) makeLease(j *state.Job, a *state.Attempt, spec *state.Spec, d *state.Definition) *siteapi.Lease {
 	l := &siteapi.Lease{
 		Job: j.Id, Epoch: j.Epoch, WorkFolderID: a.WorkFolderId, Owner: j.Owner, Label: j.Label,
-		Definition:      siteapi.Definition{Name: d.Name, Version: d.Version, Digest: d.Digest},
-		RunLimitSeconds: j.RunLimitSeconds,
-		MaxFiles:        MaxFiles,
-		MaxBytes:        MaxBytes,
-		Created:         time.UnixMicro(j.CreatedUs).UTC(),
-		Resources:       shape.Resources(spec.Resources),
+		Definition: siteapi.Definition{Name: d.Name, Version: d.Version, Digest: d.Digest},
+		MaxFiles:   MaxFiles,
+		MaxBytes:   MaxBytes,
+		Created:    time.UnixMicro(j.CreatedUs).UTC(),
+		Resources:  shape.Resources(spec.ResourcesWith(a.RaisedMemory)),
 	}
 	if lost := spec.Retry.GetLost(); lost == "stop" {
 		l.SilenceSeconds = int64(s.cfg.SilenceLimits.For(lost, j.RunLimitSeconds).Seconds())

@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/state"
+	"consort/shared/ids"
 	"consort/shared/siteapi"
 )
 
@@ -70,8 +73,19 @@ func (s *Service) proof(a Attempt, name, sha256sum string, size int64) string {
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil))
 }
 
+// addEmptyLogs gives a lease the proofs of empty logs, if other jobs keep the empty file in the store.
+func (s *Service) addEmptyLogs(v *state.View, l *siteapi.Lease) {
+	if record, _ := v.Content(ids.EmptySHA256); record.GetRefs() == 0 || record.GetAtSite() {
+		return
+	}
+	l.EmptyLogs = map[string]string{}
+	for _, name := range []string{"stdout", "stderr"} {
+		l.EmptyLogs[name] = s.proof(Attempt{Job: l.Job, Epoch: l.Epoch}, name, ids.EmptySHA256, 0)
+	}
+}
+
 // checkLogs refuses logs that the attempt did not send.
-func (s *Service) checkLogs(a Attempt, f siteapi.Facts) error {
+func (s *Service) checkLogs(ctx context.Context, a Attempt, f siteapi.Facts) error {
 	for _, l := range f.Logs {
 		isProven := hmac.Equal([]byte(l.Proof), []byte(s.proof(a, l.Name, l.SHA256, l.Size)))
 		if !isProven || l.Name == siteapi.LogPiece {
@@ -80,7 +94,13 @@ func (s *Service) checkLogs(a Attempt, f siteapi.Facts) error {
 				command.ErrInvalid, l.Name,
 			)
 		}
-		if _, err := s.cfg.Files.Stat(l.SHA256); content.IsUnreadable(err) { // stored long ago, and removed since
+		_, err := s.cfg.Files.Stat(l.SHA256)
+		if content.IsUnreadable(err) && l.SHA256 == ids.EmptySHA256 { // its proof can be as old as the lease
+			if _, err = s.cfg.Files.Put(ctx, strings.NewReader(""), siteapi.MaxLog); err != nil {
+				return err
+			}
+		}
+		if content.IsUnreadable(err) { // stored long ago, and removed since
 			return fmt.Errorf("%w: log %s was removed; store it again", command.ErrIncomplete, l.Name)
 		}
 	}

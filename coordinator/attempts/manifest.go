@@ -22,10 +22,27 @@ import (
 func (s *Service) readManifest(
 	ctx context.Context, a Attempt, parts int, hash string, complete bool,
 ) (*command.Manifest, error) {
-	j, _, err := s.openAttempt(ctx, a)
+	d, err := s.definitionOf(ctx, a)
 	if errors.Is(err, command.ErrStale) {
 		return nil, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+	results := newResults(d)
+	m, err := s.readParts(ctx, a, parts, hash, results.add)
+	if err != nil {
+		return nil, err
+	}
+	if m.Outputs, err = results.outputs(complete); err == nil && complete {
+		err = s.addValues(m, d)
+	}
+	return m, err
+}
+
+// definitionOf returns the definition that an open attempt runs.
+func (s *Service) definitionOf(ctx context.Context, a Attempt) (*definition.Definition, error) {
+	j, _, err := s.openAttempt(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -33,10 +50,16 @@ func (s *Service) readManifest(
 	if err != nil {
 		return nil, err
 	}
-	results := newResults(entry.Definition)
+	return entry.Definition, nil
+}
+
+// readParts calls add with each staged part of a manifest, and returns the manifest without its outputs.
+func (s *Service) readParts(
+	ctx context.Context, a Attempt, parts int, hash string, add func([]*command.File) error,
+) (*command.Manifest, error) {
 	agentHash, stateHash := sha256.New(), sha256.New()
 	staged := 0
-	err = s.read(ctx, func(v *state.View) error {
+	err := s.read(ctx, func(v *state.View) error {
 		for part, err := range v.ManifestParts(a.Job, a.Epoch, 0) {
 			if err != nil {
 				return err
@@ -45,7 +68,7 @@ func (s *Service) readManifest(
 			agentHash.Write(h[:])
 			stateHash.Write(command.PartHash(part.Files))
 			staged++
-			if err := results.add(part.Files); err != nil {
+			if err := add(part.Files); err != nil {
 				return err
 			}
 		}
@@ -59,12 +82,7 @@ func (s *Service) readManifest(
 			"%w: %d of %d parts are here, or their hash differs", command.ErrIncomplete, staged, parts,
 		)
 	}
-	outputs, err := results.outputs(complete)
-	m := &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil), Outputs: outputs}
-	if err == nil && complete {
-		err = s.addValues(m, entry.Definition)
-	}
-	return m, err
+	return &command.Manifest{Parts: int32(parts), Hash: stateHash.Sum(nil)}, nil
 }
 
 func siteFiles(files []*command.File) []siteapi.ManifestFile {

@@ -51,6 +51,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 	timer := time.NewTimer(min(time.Duration(r.Wait)*time.Second, siteapi.MaxPollWait) - time.Since(p.Arrived.Time))
 	defer timer.Stop()
 
+	var earlier *siteapi.PollResponse
 	for offered := false; ; {
 		grants := s.cfg.Presence.Grants(site)
 		answer, err := s.compare(ctx, site, &r)
@@ -65,6 +66,10 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		if hasNews(answer, &r) || r.Wait <= 0 || sites.IsRevoked(s.cfg.State, site) {
 			return answer, nil
 		}
+		if earlier != nil && !earlier.Downtime.Equal(answer.Downtime) {
+			return answer, nil
+		}
+		earlier = answer
 
 		if !offered && s.cfg.Presence.Offer(site, r.Free, grants) {
 			defer s.cfg.Presence.Withdraw(site)
@@ -74,6 +79,7 @@ func (s *Service) pollAsLeader(ctx context.Context, p sitePoll) (*siteapi.PollRe
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-timer.C:
+			answer.Time = s.cfg.Now()
 			return answer, nil
 		case <-sub.C():
 		}
@@ -114,7 +120,12 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 	}
 	answer := &siteapi.PollResponse{Watch: s.cfg.Live.followed(site), Time: s.cfg.Now()}
 	listed := listedAttempts(r)
+	var err error
+	if answer.Downtime, err = s.nextDowntime(site); err != nil {
+		return nil, err
+	}
 
+	listBytes := 0
 	for _, a := range s.cfg.State.OpenAttempts(site) {
 		ref := siteapi.AttemptRef{Job: a.Job, Epoch: a.Epoch}
 		info, isListed := listed[ref]
@@ -124,9 +135,11 @@ func (s *Service) compare(ctx context.Context, site string, r *siteapi.PollReque
 			answer.Repeat = append(answer.Repeat, ref)
 		case a.Cancelling:
 			answer.Cancel = append(answer.Cancel, ref)
+		case !isListed && listBytes > maxListBytes: // the site polls again at once
 		case !isListed:
 			if lease := s.leaseFor(ctx, site, ref, r.WorkFolderID); lease != nil {
 				answer.Leases = append(answer.Leases, *lease)
+				listBytes += checkpointListBytes(lease)
 			}
 		case s.overran(&a, info):
 			s.warn("abort a job that exceeded its run limit", ref, s.abortOverrun(ctx, &a))
@@ -179,7 +192,7 @@ func (s *Service) leaseFor(ctx context.Context, site string, ref siteapi.Attempt
 	switch {
 	case errors.Is(err, state.ErrNotFound): // the job was deleted just now
 		return nil
-	case errors.Is(err, errStayElsewhere):
+	case errors.Is(err, errStayElsewhere), errors.Is(err, errTooLittleMemory):
 		s.warn("take back a lease", ref, s.takeBack(ctx, ref, err.Error(), false))
 		return nil
 	case errors.As(err, &missing) && unconfirmed:

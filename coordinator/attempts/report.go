@@ -31,7 +31,7 @@ func (s *Service) Report(ctx context.Context, a Attempt, r siteapi.Report) (site
 			"%w: unknown state %.40q; supported: %s", command.ErrInvalid, r.State, strings.Join(reportable, ", "),
 		)
 	}
-	if err := s.checkLogs(a, r.Facts); err != nil {
+	if err := s.checkLogs(ctx, a, r.Facts); err != nil {
 		return siteapi.Answer{}, err
 	}
 	return s.propose(ctx, a, &command.ReportAttempt{
@@ -54,12 +54,19 @@ func returnLease(a Attempt, reason string, hold bool) *command.ReturnLease {
 
 // Fail ends an attempt that did not complete.
 func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
+	if r.Class == definition.ClassStopped {
+		return s.stop(ctx, a, r)
+	}
+	raised, err := s.raiseMemory(ctx, a, &r)
+	if err != nil {
+		return siteapi.Answer{}, err
+	}
 	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
 		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
 			return &command.FailAttempt{
 				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
 				Class: command.Clip(string(r.Class), maxText), Message: command.Clip(r.Message, maxMessage),
-				Facts: f, Fragment: signed, Incomplete: incomplete,
+				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised,
 				RetryAfterSeconds: retryDelay(a.Epoch), MayResume: r.Elsewhere && r.Class == definition.ClassLost,
 			}
 		})
@@ -99,7 +106,7 @@ func (s *Service) end(
 	newCommand func(*command.Facts, *command.Fragment, *command.Manifest) proto.Message,
 ) (siteapi.Answer, error) {
 	e.facts.Logs = slices.DeleteFunc(e.facts.Logs, func(l siteapi.Log) bool {
-		err := s.checkLogs(a, siteapi.Facts{Logs: []siteapi.Log{l}})
+		err := s.checkLogs(ctx, a, siteapi.Facts{Logs: []siteapi.Log{l}})
 		if err != nil {
 			e.leaveOut("a log is", err)
 			e.fragment = nil // it names the log, and would not match the record

@@ -71,6 +71,7 @@ func NewAttempts() *Attempts {
 	// Prometheus sees an increase only in a series that existed before.
 	for _, outcome := range []string{
 		state.AttemptCommitted, state.AttemptFailed, state.AttemptLost, state.AttemptCancelled, state.AttemptReturned,
+		state.AttemptStopped,
 	} {
 		a.ended.WithLabelValues(outcome)
 	}
@@ -99,8 +100,9 @@ func (a *Attempts) Ended(code string, ended *state.Attempt) {
 			a.streaks[at] = &streak{first: time.UnixMicro(ended.ClosedUs)}
 		}
 		a.streaks[at].add(ended)
-	case ended.State == state.AttemptCommitted, ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
-		(class == definition.ClassUser || class == definition.ClassDefinition):
+	case ended.State == state.AttemptCommitted, ended.Checkpoint != nil,
+		ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
+			(class == definition.ClassUser || class == definition.ClassDefinition):
 		delete(a.streaks, at) // the site has done its part
 	}
 }

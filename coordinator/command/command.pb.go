@@ -327,7 +327,7 @@ func (x ChangeStay_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeStay_Change.Descriptor instead.
 func (ChangeStay_Change) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59, 0}
 }
 
 type SetAccess_Kind int32
@@ -373,7 +373,7 @@ func (x SetAccess_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetAccess_Kind.Descriptor instead.
 func (SetAccess_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87, 0}
 }
 
 type Value_Type int32
@@ -425,7 +425,7 @@ func (x Value_Type) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Value_Type.Descriptor instead.
 func (Value_Type) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104, 0}
 }
 
 type ImportOutcome_Kind int32
@@ -480,7 +480,7 @@ func (x ImportOutcome_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportOutcome_Kind.Descriptor instead.
 func (ImportOutcome_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119, 0}
 }
 
 // Command is the envelope of every entry in the replicated log.
@@ -3878,17 +3878,18 @@ func (x *HoldFolder) GetFiles() []*File {
 
 // Resources a job reserves.
 type Resources struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Nodes         int32                  `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
-	Tasks         int32                  `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
-	Cores         int32                  `protobuf:"varint,3,opt,name=cores,proto3" json:"cores,omitempty"` // per task
-	Gpus          int32                  `protobuf:"varint,4,opt,name=gpus,proto3" json:"gpus,omitempty"`
-	MemoryBytes   int64                  `protobuf:"varint,5,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // per node
-	ScratchBytes  int64                  `protobuf:"varint,6,opt,name=scratch_bytes,json=scratchBytes,proto3" json:"scratch_bytes,omitempty"`
-	Network       bool                   `protobuf:"varint,7,opt,name=network,proto3" json:"network,omitempty"`
-	Features      []string               `protobuf:"bytes,8,rep,name=features,proto3" json:"features,omitempty"` // that the site must support: mpi, container
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state               protoimpl.MessageState `protogen:"open.v1"`
+	Nodes               int32                  `protobuf:"varint,1,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	Tasks               int32                  `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	Cores               int32                  `protobuf:"varint,3,opt,name=cores,proto3" json:"cores,omitempty"` // per task
+	Gpus                int32                  `protobuf:"varint,4,opt,name=gpus,proto3" json:"gpus,omitempty"`
+	MemoryBytes         int64                  `protobuf:"varint,5,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`                             // per node
+	ShortestPartSeconds int64                  `protobuf:"varint,400,opt,name=shortest_part_seconds,json=shortestPartSeconds,proto3" json:"shortest_part_seconds,omitempty"` // with checkpoints: the least wall time that is of use; from level 11
+	ScratchBytes        int64                  `protobuf:"varint,6,opt,name=scratch_bytes,json=scratchBytes,proto3" json:"scratch_bytes,omitempty"`
+	Network             bool                   `protobuf:"varint,7,opt,name=network,proto3" json:"network,omitempty"`
+	Features            []string               `protobuf:"bytes,8,rep,name=features,proto3" json:"features,omitempty"` // that the site must support: mpi, container
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Resources) Reset() {
@@ -3956,6 +3957,13 @@ func (x *Resources) GetMemoryBytes() int64 {
 	return 0
 }
 
+func (x *Resources) GetShortestPartSeconds() int64 {
+	if x != nil {
+		return x.ShortestPartSeconds
+	}
+	return 0
+}
+
 func (x *Resources) GetScratchBytes() int64 {
 	if x != nil {
 		return x.ScratchBytes
@@ -3977,6 +3985,67 @@ func (x *Resources) GetFeatures() []string {
 	return nil
 }
 
+// RaisedMemory is the memory that a job gets in place of the memory in its Resources.
+type RaisedMemory struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bytes         int64                  `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`                    // per node
+	Features      []string               `protobuf:"bytes,2,rep,name=features,proto3" json:"features,omitempty"`               // that a site needs for it, in addition to those in Resources
+	BySweep       bool                   `protobuf:"varint,3,opt,name=by_sweep,json=bySweep,proto3" json:"by_sweep,omitempty"` // it was enough for another row; otherwise the job itself was killed with less
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RaisedMemory) Reset() {
+	*x = RaisedMemory{}
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RaisedMemory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RaisedMemory) ProtoMessage() {}
+
+func (x *RaisedMemory) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RaisedMemory.ProtoReflect.Descriptor instead.
+func (*RaisedMemory) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *RaisedMemory) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *RaisedMemory) GetFeatures() []string {
+	if x != nil {
+		return x.Features
+	}
+	return nil
+}
+
+func (x *RaisedMemory) GetBySweep() bool {
+	if x != nil {
+		return x.BySweep
+	}
+	return false
+}
+
 // Retry is the definition's retry policy, copied so that applying a command does not need the definition.
 type Retry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3989,7 +4058,7 @@ type Retry struct {
 
 func (x *Retry) Reset() {
 	*x = Retry{}
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +4070,7 @@ func (x *Retry) String() string {
 func (*Retry) ProtoMessage() {}
 
 func (x *Retry) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[28]
+	mi := &file_coordinator_command_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +4083,7 @@ func (x *Retry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retry.ProtoReflect.Descriptor instead.
 func (*Retry) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{28}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Retry) GetMax() int32 {
@@ -4056,7 +4125,7 @@ type Credential struct {
 
 func (x *Credential) Reset() {
 	*x = Credential{}
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4068,7 +4137,7 @@ func (x *Credential) String() string {
 func (*Credential) ProtoMessage() {}
 
 func (x *Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[29]
+	mi := &file_coordinator_command_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4081,7 +4150,7 @@ func (x *Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credential.ProtoReflect.Descriptor instead.
 func (*Credential) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{29}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Credential) GetName() string {
@@ -4159,7 +4228,7 @@ type SaveCredential struct {
 
 func (x *SaveCredential) Reset() {
 	*x = SaveCredential{}
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4240,7 @@ func (x *SaveCredential) String() string {
 func (*SaveCredential) ProtoMessage() {}
 
 func (x *SaveCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[30]
+	mi := &file_coordinator_command_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4253,7 @@ func (x *SaveCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveCredential.ProtoReflect.Descriptor instead.
 func (*SaveCredential) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{30}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SaveCredential) GetUser() string {
@@ -4219,7 +4288,7 @@ type DeleteCredential struct {
 
 func (x *DeleteCredential) Reset() {
 	*x = DeleteCredential{}
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4231,7 +4300,7 @@ func (x *DeleteCredential) String() string {
 func (*DeleteCredential) ProtoMessage() {}
 
 func (x *DeleteCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[31]
+	mi := &file_coordinator_command_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4244,7 +4313,7 @@ func (x *DeleteCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCredential.ProtoReflect.Descriptor instead.
 func (*DeleteCredential) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{31}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteCredential) GetUser() string {
@@ -4272,7 +4341,7 @@ type SiteChoice struct {
 
 func (x *SiteChoice) Reset() {
 	*x = SiteChoice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4284,7 +4353,7 @@ func (x *SiteChoice) String() string {
 func (*SiteChoice) ProtoMessage() {}
 
 func (x *SiteChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[32]
+	mi := &file_coordinator_command_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4297,7 +4366,7 @@ func (x *SiteChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteChoice.ProtoReflect.Descriptor instead.
 func (*SiteChoice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{32}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SiteChoice) GetWanted() []string {
@@ -4348,13 +4417,14 @@ type CreateJob struct {
 	Failure       string      `protobuf:"bytes,172,opt,name=failure,proto3" json:"failure,omitempty"`                                   // the job cannot run, and is created in ERROR with this message
 	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`                 // with failure: the job or sweep whose failure is the only cause
 	IgnoredFields string      `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`  // of the request, as a text for its user; from level 8
+	MoreMemory    *bool       `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`    // after a kill for memory; absent: the definition decides; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4366,7 +4436,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[33]
+	mi := &file_coordinator_command_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4379,7 +4449,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{33}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreateJob) GetId() string {
@@ -4578,6 +4648,13 @@ func (x *CreateJob) GetIgnoredFields() string {
 	return ""
 }
 
+func (x *CreateJob) GetMoreMemory() bool {
+	if x != nil && x.MoreMemory != nil {
+		return *x.MoreMemory
+	}
+	return false
+}
+
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
 // the destruction time until it has come.
 type UpdateJob struct {
@@ -4589,18 +4666,19 @@ type UpdateJob struct {
 	Label           *string                `protobuf:"bytes,5,opt,name=label,proto3,oneof" json:"label,omitempty"`
 	RunLimitSeconds *int64                 `protobuf:"varint,6,opt,name=run_limit_seconds,json=runLimitSeconds,proto3,oneof" json:"run_limit_seconds,omitempty"`
 	DestructionUs   *int64                 `protobuf:"varint,7,opt,name=destruction_us,json=destructionUs,proto3,oneof" json:"destruction_us,omitempty"`
-	Resources       *Resources             `protobuf:"bytes,8,opt,name=resources,proto3" json:"resources,omitempty"`                          // replaces, when present
-	Notify          *string                `protobuf:"bytes,60,opt,name=notify,proto3,oneof" json:"notify,omitempty"`                         // as in CreateJob; until the job ends
-	Priority        *int32                 `protobuf:"zigzag32,61,opt,name=priority,proto3,oneof" json:"priority,omitempty"`                  // as in CreateJob; until the job ends
-	SiteChoice      *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`     // replaces, when present; only in PENDING
-	ReadVersion     uint64                 `protobuf:"varint,63,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"` // of the draft from which the new values were made; 0: any
+	Resources       *Resources             `protobuf:"bytes,8,opt,name=resources,proto3" json:"resources,omitempty"`                              // replaces, when present
+	Notify          *string                `protobuf:"bytes,60,opt,name=notify,proto3,oneof" json:"notify,omitempty"`                             // as in CreateJob; until the job ends
+	Priority        *int32                 `protobuf:"zigzag32,61,opt,name=priority,proto3,oneof" json:"priority,omitempty"`                      // as in CreateJob; until the job ends
+	SiteChoice      *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`         // replaces, when present; only in PENDING
+	ReadVersion     uint64                 `protobuf:"varint,63,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"`     // of the draft from which the new values were made; 0: any
+	MoreMemory      *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"` // as in CreateJob; only in PENDING
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4612,7 +4690,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[34]
+	mi := &file_coordinator_command_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4625,7 +4703,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{34}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpdateJob) GetId() string {
@@ -4712,6 +4790,13 @@ func (x *UpdateJob) GetReadVersion() uint64 {
 	return 0
 }
 
+func (x *UpdateJob) GetMoreMemory() bool {
+	if x != nil && x.MoreMemory != nil {
+		return *x.MoreMemory
+	}
+	return false
+}
+
 // RunJob queues a job that is PENDING or HELD. If the job is already QUEUED, nothing changes and the result is OK. In
 // every other phase it is ILLEGAL_PHASE.
 type RunJob struct {
@@ -4723,7 +4808,7 @@ type RunJob struct {
 
 func (x *RunJob) Reset() {
 	*x = RunJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4820,7 @@ func (x *RunJob) String() string {
 func (*RunJob) ProtoMessage() {}
 
 func (x *RunJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[35]
+	mi := &file_coordinator_command_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4833,7 @@ func (x *RunJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunJob.ProtoReflect.Descriptor instead.
 func (*RunJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{35}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RunJob) GetId() string {
@@ -4771,7 +4856,7 @@ type AbortJob struct {
 
 func (x *AbortJob) Reset() {
 	*x = AbortJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4783,7 +4868,7 @@ func (x *AbortJob) String() string {
 func (*AbortJob) ProtoMessage() {}
 
 func (x *AbortJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[36]
+	mi := &file_coordinator_command_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4796,7 +4881,7 @@ func (x *AbortJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortJob.ProtoReflect.Descriptor instead.
 func (*AbortJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{36}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AbortJob) GetId() string {
@@ -4830,7 +4915,7 @@ type DeleteJobs struct {
 
 func (x *DeleteJobs) Reset() {
 	*x = DeleteJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4927,7 @@ func (x *DeleteJobs) String() string {
 func (*DeleteJobs) ProtoMessage() {}
 
 func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[37]
+	mi := &file_coordinator_command_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4940,7 @@ func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
 func (*DeleteJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{37}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteJobs) GetIds() []string {
@@ -4877,7 +4962,7 @@ type ArchiveJobs struct {
 
 func (x *ArchiveJobs) Reset() {
 	*x = ArchiveJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4889,7 +4974,7 @@ func (x *ArchiveJobs) String() string {
 func (*ArchiveJobs) ProtoMessage() {}
 
 func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[38]
+	mi := &file_coordinator_command_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4902,7 +4987,7 @@ func (x *ArchiveJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveJobs.ProtoReflect.Descriptor instead.
 func (*ArchiveJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{38}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ArchiveJobs) GetIds() []string {
@@ -4931,7 +5016,7 @@ type Purge struct {
 
 func (x *Purge) Reset() {
 	*x = Purge{}
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5028,7 @@ func (x *Purge) String() string {
 func (*Purge) ProtoMessage() {}
 
 func (x *Purge) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[39]
+	mi := &file_coordinator_command_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5041,7 @@ func (x *Purge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Purge.ProtoReflect.Descriptor instead.
 func (*Purge) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{39}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Purge) GetIds() []string {
@@ -4990,7 +5075,7 @@ type GrantLeases struct {
 
 func (x *GrantLeases) Reset() {
 	*x = GrantLeases{}
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +5087,7 @@ func (x *GrantLeases) String() string {
 func (*GrantLeases) ProtoMessage() {}
 
 func (x *GrantLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[40]
+	mi := &file_coordinator_command_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5100,7 @@ func (x *GrantLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeases.ProtoReflect.Descriptor instead.
 func (*GrantLeases) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{40}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GrantLeases) GetSite() string {
@@ -5073,7 +5158,7 @@ type Energy struct {
 
 func (x *Energy) Reset() {
 	*x = Energy{}
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5170,7 @@ func (x *Energy) String() string {
 func (*Energy) ProtoMessage() {}
 
 func (x *Energy) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[41]
+	mi := &file_coordinator_command_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5183,7 @@ func (x *Energy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Energy.ProtoReflect.Descriptor instead.
 func (*Energy) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{41}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Energy) GetWattsPerCore() float64 {
@@ -5138,7 +5223,7 @@ type CountStoredUse struct {
 
 func (x *CountStoredUse) Reset() {
 	*x = CountStoredUse{}
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5150,7 +5235,7 @@ func (x *CountStoredUse) String() string {
 func (*CountStoredUse) ProtoMessage() {}
 
 func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[42]
+	mi := &file_coordinator_command_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5163,7 +5248,7 @@ func (x *CountStoredUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStoredUse.ProtoReflect.Descriptor instead.
 func (*CountStoredUse) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{42}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
 }
 
 // SetBudget gives a group a budget. It replaces a budget with the same site and period.
@@ -5181,7 +5266,7 @@ type SetBudget struct {
 
 func (x *SetBudget) Reset() {
 	*x = SetBudget{}
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5193,7 +5278,7 @@ func (x *SetBudget) String() string {
 func (*SetBudget) ProtoMessage() {}
 
 func (x *SetBudget) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[43]
+	mi := &file_coordinator_command_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5206,7 +5291,7 @@ func (x *SetBudget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetBudget.ProtoReflect.Descriptor instead.
 func (*SetBudget) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{43}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetBudget) GetGroup() string {
@@ -5262,7 +5347,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5359,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[44]
+	mi := &file_coordinator_command_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5372,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{44}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Lease) GetJob() string {
@@ -5319,7 +5404,7 @@ type ReturnLease struct {
 
 func (x *ReturnLease) Reset() {
 	*x = ReturnLease{}
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5331,7 +5416,7 @@ func (x *ReturnLease) String() string {
 func (*ReturnLease) ProtoMessage() {}
 
 func (x *ReturnLease) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[45]
+	mi := &file_coordinator_command_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5344,7 +5429,7 @@ func (x *ReturnLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnLease.ProtoReflect.Descriptor instead.
 func (*ReturnLease) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{45}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReturnLease) GetJob() string {
@@ -5394,7 +5479,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5406,7 +5491,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[46]
+	mi := &file_coordinator_command_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5419,7 +5504,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{46}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Usage) GetCpuSeconds() float64 {
@@ -5456,7 +5541,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5468,7 +5553,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[47]
+	mi := &file_coordinator_command_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5481,7 +5566,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{47}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogFile) GetName() string {
@@ -5529,7 +5614,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5541,7 +5626,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[48]
+	mi := &file_coordinator_command_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5554,7 +5639,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{48}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Transfer) GetOut() bool {
@@ -5625,7 +5710,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5637,7 +5722,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[49]
+	mi := &file_coordinator_command_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5650,7 +5735,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{49}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Fragment) GetNumber() uint64 {
@@ -5685,7 +5770,7 @@ type Software struct {
 
 func (x *Software) Reset() {
 	*x = Software{}
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +5782,7 @@ func (x *Software) String() string {
 func (*Software) ProtoMessage() {}
 
 func (x *Software) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[50]
+	mi := &file_coordinator_command_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +5795,7 @@ func (x *Software) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Software.ProtoReflect.Descriptor instead.
 func (*Software) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{50}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Software) GetName() string {
@@ -5739,7 +5824,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5751,7 +5836,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[51]
+	mi := &file_coordinator_command_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5764,7 +5849,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{51}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Config) GetName() string {
@@ -5816,7 +5901,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5913,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[52]
+	mi := &file_coordinator_command_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5926,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{52}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Facts) GetBatchSystem() string {
@@ -5991,7 +6076,7 @@ type ReportAttempt struct {
 
 func (x *ReportAttempt) Reset() {
 	*x = ReportAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6088,7 @@ func (x *ReportAttempt) String() string {
 func (*ReportAttempt) ProtoMessage() {}
 
 func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[53]
+	mi := &file_coordinator_command_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6101,7 @@ func (x *ReportAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAttempt.ProtoReflect.Descriptor instead.
 func (*ReportAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{53}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportAttempt) GetJob() string {
@@ -6071,7 +6156,7 @@ type File struct {
 
 func (x *File) Reset() {
 	*x = File{}
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6168,7 @@ func (x *File) String() string {
 func (*File) ProtoMessage() {}
 
 func (x *File) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[54]
+	mi := &file_coordinator_command_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6181,7 @@ func (x *File) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use File.ProtoReflect.Descriptor instead.
 func (*File) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{54}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *File) GetOutput() string {
@@ -6169,7 +6254,7 @@ type StageManifest struct {
 
 func (x *StageManifest) Reset() {
 	*x = StageManifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6181,7 +6266,7 @@ func (x *StageManifest) String() string {
 func (*StageManifest) ProtoMessage() {}
 
 func (x *StageManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[55]
+	mi := &file_coordinator_command_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6194,7 +6279,7 @@ func (x *StageManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageManifest.ProtoReflect.Descriptor instead.
 func (*StageManifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{55}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *StageManifest) GetJob() string {
@@ -6252,7 +6337,7 @@ type Output struct {
 
 func (x *Output) Reset() {
 	*x = Output{}
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6264,7 +6349,7 @@ func (x *Output) String() string {
 func (*Output) ProtoMessage() {}
 
 func (x *Output) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[56]
+	mi := &file_coordinator_command_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6277,7 +6362,7 @@ func (x *Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Output.ProtoReflect.Descriptor instead.
 func (*Output) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{56}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Output) GetId() string {
@@ -6375,7 +6460,7 @@ type Stay struct {
 
 func (x *Stay) Reset() {
 	*x = Stay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6387,7 +6472,7 @@ func (x *Stay) String() string {
 func (*Stay) ProtoMessage() {}
 
 func (x *Stay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[57]
+	mi := &file_coordinator_command_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6400,7 +6485,7 @@ func (x *Stay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stay.ProtoReflect.Descriptor instead.
 func (*Stay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{57}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Stay) GetDigest() string {
@@ -6479,7 +6564,7 @@ type ChangeStay struct {
 
 func (x *ChangeStay) Reset() {
 	*x = ChangeStay{}
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6491,7 +6576,7 @@ func (x *ChangeStay) String() string {
 func (*ChangeStay) ProtoMessage() {}
 
 func (x *ChangeStay) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[58]
+	mi := &file_coordinator_command_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6504,7 +6589,7 @@ func (x *ChangeStay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeStay.ProtoReflect.Descriptor instead.
 func (*ChangeStay) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{58}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ChangeStay) GetJob() string {
@@ -6551,7 +6636,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6563,7 +6648,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[59]
+	mi := &file_coordinator_command_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6576,7 +6661,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{59}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Commit) GetJob() string {
@@ -6636,14 +6721,16 @@ type FailAttempt struct {
 	RetryAfterSeconds int64                  `protobuf:"varint,8,opt,name=retry_after_seconds,json=retryAfterSeconds,proto3" json:"retry_after_seconds,omitempty"`
 	Incomplete        *Manifest              `protobuf:"bytes,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // of the outputs that exist; absent if there are none
 	// Class lost: the site did not report. The attempt continues if the site reports before another one is opened.
-	MayResume     bool `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
+	MayResume     bool          `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
+	Stop          *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                     // the attempt has not failed: it was a part of a job with checkpoints; from level 11
+	RaisedMemory  *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // it was killed for memory, and the job is tried again with this; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FailAttempt) Reset() {
 	*x = FailAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6655,7 +6742,7 @@ func (x *FailAttempt) String() string {
 func (*FailAttempt) ProtoMessage() {}
 
 func (x *FailAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[60]
+	mi := &file_coordinator_command_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6668,7 +6755,7 @@ func (x *FailAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailAttempt.ProtoReflect.Descriptor instead.
 func (*FailAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{60}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FailAttempt) GetJob() string {
@@ -6741,6 +6828,142 @@ func (x *FailAttempt) GetMayResume() bool {
 	return false
 }
 
+func (x *FailAttempt) GetStop() *Stop {
+	if x != nil {
+		return x.Stop
+	}
+	return nil
+}
+
+func (x *FailAttempt) GetRaisedMemory() *RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
+}
+
+// Stop is the end of a part. Both fields are absent if it has left no checkpoint.
+type Stop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Manifest      *Manifest              `protobuf:"bytes,1,opt,name=manifest,proto3" json:"manifest,omitempty"` // of the files of the checkpoint; without outputs
+	Checkpoint    *Checkpoint            `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stop) Reset() {
+	*x = Stop{}
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stop) ProtoMessage() {}
+
+func (x *Stop) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stop.ProtoReflect.Descriptor instead.
+func (*Stop) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *Stop) GetManifest() *Manifest {
+	if x != nil {
+		return x.Manifest
+	}
+	return nil
+}
+
+func (x *Stop) GetCheckpoint() *Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+// Checkpoint describes the files in which a code has saved its state. They are the manifest of an attempt.
+type Checkpoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Sha256        string                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"` // as that of a collection
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Files         int64                  `protobuf:"varint,4,opt,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkpoint) Reset() {
+	*x = Checkpoint{}
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkpoint) ProtoMessage() {}
+
+func (x *Checkpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
+func (*Checkpoint) Descriptor() ([]byte, []int) {
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+}
+
+func (x *Checkpoint) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *Checkpoint) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
 // Manifest names the staged parts of a manifest and the results that they contain.
 type Manifest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6755,7 +6978,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6767,7 +6990,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[61]
+	mi := &file_coordinator_command_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6780,7 +7003,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{61}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Manifest) GetParts() int32 {
@@ -6833,7 +7056,7 @@ type CloseAttempt struct {
 
 func (x *CloseAttempt) Reset() {
 	*x = CloseAttempt{}
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6845,7 +7068,7 @@ func (x *CloseAttempt) String() string {
 func (*CloseAttempt) ProtoMessage() {}
 
 func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[62]
+	mi := &file_coordinator_command_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6858,7 +7081,7 @@ func (x *CloseAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseAttempt.ProtoReflect.Descriptor instead.
 func (*CloseAttempt) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{62}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CloseAttempt) GetJob() string {
@@ -6917,7 +7140,7 @@ type AddSite struct {
 
 func (x *AddSite) Reset() {
 	*x = AddSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6929,7 +7152,7 @@ func (x *AddSite) String() string {
 func (*AddSite) ProtoMessage() {}
 
 func (x *AddSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[63]
+	mi := &file_coordinator_command_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6942,7 +7165,7 @@ func (x *AddSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSite.ProtoReflect.Descriptor instead.
 func (*AddSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{63}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AddSite) GetName() string {
@@ -6985,7 +7208,7 @@ type EnrolSite struct {
 
 func (x *EnrolSite) Reset() {
 	*x = EnrolSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6997,7 +7220,7 @@ func (x *EnrolSite) String() string {
 func (*EnrolSite) ProtoMessage() {}
 
 func (x *EnrolSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[64]
+	mi := &file_coordinator_command_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7010,7 +7233,7 @@ func (x *EnrolSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolSite.ProtoReflect.Descriptor instead.
 func (*EnrolSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{64}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *EnrolSite) GetTokenSha256() []byte {
@@ -7044,7 +7267,7 @@ type RevokeSite struct {
 
 func (x *RevokeSite) Reset() {
 	*x = RevokeSite{}
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7279,7 @@ func (x *RevokeSite) String() string {
 func (*RevokeSite) ProtoMessage() {}
 
 func (x *RevokeSite) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[65]
+	mi := &file_coordinator_command_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7292,7 @@ func (x *RevokeSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeSite.ProtoReflect.Descriptor instead.
 func (*RevokeSite) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{65}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RevokeSite) GetName() string {
@@ -7091,7 +7314,7 @@ type Downtime struct {
 
 func (x *Downtime) Reset() {
 	*x = Downtime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7103,7 +7326,7 @@ func (x *Downtime) String() string {
 func (*Downtime) ProtoMessage() {}
 
 func (x *Downtime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[66]
+	mi := &file_coordinator_command_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7116,7 +7339,7 @@ func (x *Downtime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Downtime.ProtoReflect.Descriptor instead.
 func (*Downtime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{66}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Downtime) GetStartUs() int64 {
@@ -7151,7 +7374,7 @@ type PlanDowntime struct {
 
 func (x *PlanDowntime) Reset() {
 	*x = PlanDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7163,7 +7386,7 @@ func (x *PlanDowntime) String() string {
 func (*PlanDowntime) ProtoMessage() {}
 
 func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[67]
+	mi := &file_coordinator_command_command_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7176,7 +7399,7 @@ func (x *PlanDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanDowntime.ProtoReflect.Descriptor instead.
 func (*PlanDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{67}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *PlanDowntime) GetSite() string {
@@ -7204,7 +7427,7 @@ type CancelDowntime struct {
 
 func (x *CancelDowntime) Reset() {
 	*x = CancelDowntime{}
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7216,7 +7439,7 @@ func (x *CancelDowntime) String() string {
 func (*CancelDowntime) ProtoMessage() {}
 
 func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[68]
+	mi := &file_coordinator_command_command_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7229,7 +7452,7 @@ func (x *CancelDowntime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDowntime.ProtoReflect.Descriptor instead.
 func (*CancelDowntime) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{68}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CancelDowntime) GetSite() string {
@@ -7257,7 +7480,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7269,7 +7492,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[69]
+	mi := &file_coordinator_command_command_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7282,7 +7505,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{69}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Announcement) GetText() string {
@@ -7311,7 +7534,7 @@ type StartTests struct {
 
 func (x *StartTests) Reset() {
 	*x = StartTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7546,7 @@ func (x *StartTests) String() string {
 func (*StartTests) ProtoMessage() {}
 
 func (x *StartTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[70]
+	mi := &file_coordinator_command_command_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7559,7 @@ func (x *StartTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartTests.ProtoReflect.Descriptor instead.
 func (*StartTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{70}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StartTests) GetSite() string {
@@ -7376,7 +7599,7 @@ type EndTests struct {
 
 func (x *EndTests) Reset() {
 	*x = EndTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7388,7 +7611,7 @@ func (x *EndTests) String() string {
 func (*EndTests) ProtoMessage() {}
 
 func (x *EndTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[71]
+	mi := &file_coordinator_command_command_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7401,7 +7624,7 @@ func (x *EndTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTests.ProtoReflect.Descriptor instead.
 func (*EndTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{71}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EndTests) GetSite() string {
@@ -7463,7 +7686,7 @@ type RequestTests struct {
 
 func (x *RequestTests) Reset() {
 	*x = RequestTests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7475,7 +7698,7 @@ func (x *RequestTests) String() string {
 func (*RequestTests) ProtoMessage() {}
 
 func (x *RequestTests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[72]
+	mi := &file_coordinator_command_command_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7488,7 +7711,7 @@ func (x *RequestTests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTests.ProtoReflect.Descriptor instead.
 func (*RequestTests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{72}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RequestTests) GetSite() string {
@@ -7509,7 +7732,7 @@ type ForgetContent struct {
 
 func (x *ForgetContent) Reset() {
 	*x = ForgetContent{}
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7521,7 +7744,7 @@ func (x *ForgetContent) String() string {
 func (*ForgetContent) ProtoMessage() {}
 
 func (x *ForgetContent) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[73]
+	mi := &file_coordinator_command_command_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7534,7 +7757,7 @@ func (x *ForgetContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetContent.ProtoReflect.Descriptor instead.
 func (*ForgetContent) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{73}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ForgetContent) GetSha256() []string {
@@ -7562,7 +7785,7 @@ type ExpireRequests struct {
 
 func (x *ExpireRequests) Reset() {
 	*x = ExpireRequests{}
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7574,7 +7797,7 @@ func (x *ExpireRequests) String() string {
 func (*ExpireRequests) ProtoMessage() {}
 
 func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[74]
+	mi := &file_coordinator_command_command_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7587,7 +7810,7 @@ func (x *ExpireRequests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireRequests.ProtoReflect.Descriptor instead.
 func (*ExpireRequests) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{74}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ExpireRequests) GetBeforeUs() int64 {
@@ -7620,7 +7843,7 @@ type Retract struct {
 
 func (x *Retract) Reset() {
 	*x = Retract{}
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7855,7 @@ func (x *Retract) String() string {
 func (*Retract) ProtoMessage() {}
 
 func (x *Retract) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[75]
+	mi := &file_coordinator_command_command_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7868,7 @@ func (x *Retract) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Retract.ProtoReflect.Descriptor instead.
 func (*Retract) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{75}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Retract) GetEntity() string {
@@ -7686,7 +7909,7 @@ type MarkSeen struct {
 
 func (x *MarkSeen) Reset() {
 	*x = MarkSeen{}
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7698,7 +7921,7 @@ func (x *MarkSeen) String() string {
 func (*MarkSeen) ProtoMessage() {}
 
 func (x *MarkSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[76]
+	mi := &file_coordinator_command_command_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7711,7 +7934,7 @@ func (x *MarkSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkSeen.ProtoReflect.Descriptor instead.
 func (*MarkSeen) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{76}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MarkSeen) GetId() string {
@@ -7731,7 +7954,7 @@ type Names struct {
 
 func (x *Names) Reset() {
 	*x = Names{}
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7743,7 +7966,7 @@ func (x *Names) String() string {
 func (*Names) ProtoMessage() {}
 
 func (x *Names) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[77]
+	mi := &file_coordinator_command_command_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7756,7 +7979,7 @@ func (x *Names) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Names.ProtoReflect.Descriptor instead.
 func (*Names) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{77}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Names) GetNames() []string {
@@ -7785,7 +8008,7 @@ type SaveUser struct {
 
 func (x *SaveUser) Reset() {
 	*x = SaveUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7797,7 +8020,7 @@ func (x *SaveUser) String() string {
 func (*SaveUser) ProtoMessage() {}
 
 func (x *SaveUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[78]
+	mi := &file_coordinator_command_command_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7810,7 +8033,7 @@ func (x *SaveUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveUser.ProtoReflect.Descriptor instead.
 func (*SaveUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{78}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SaveUser) GetName() string {
@@ -7895,7 +8118,7 @@ type ConnectOpenID struct {
 
 func (x *ConnectOpenID) Reset() {
 	*x = ConnectOpenID{}
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7907,7 +8130,7 @@ func (x *ConnectOpenID) String() string {
 func (*ConnectOpenID) ProtoMessage() {}
 
 func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[79]
+	mi := &file_coordinator_command_command_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7920,7 +8143,7 @@ func (x *ConnectOpenID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectOpenID.ProtoReflect.Descriptor instead.
 func (*ConnectOpenID) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{79}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ConnectOpenID) GetUser() string {
@@ -7994,7 +8217,7 @@ type SaveGroup struct {
 
 func (x *SaveGroup) Reset() {
 	*x = SaveGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8006,7 +8229,7 @@ func (x *SaveGroup) String() string {
 func (*SaveGroup) ProtoMessage() {}
 
 func (x *SaveGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[80]
+	mi := &file_coordinator_command_command_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8019,7 +8242,7 @@ func (x *SaveGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveGroup.ProtoReflect.Descriptor instead.
 func (*SaveGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{80}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SaveGroup) GetName() string {
@@ -8085,7 +8308,7 @@ type AddToken struct {
 
 func (x *AddToken) Reset() {
 	*x = AddToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8320,7 @@ func (x *AddToken) String() string {
 func (*AddToken) ProtoMessage() {}
 
 func (x *AddToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[81]
+	mi := &file_coordinator_command_command_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8333,7 @@ func (x *AddToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddToken.ProtoReflect.Descriptor instead.
 func (*AddToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{81}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AddToken) GetId() string {
@@ -8202,7 +8425,7 @@ type AddApplicationUser struct {
 
 func (x *AddApplicationUser) Reset() {
 	*x = AddApplicationUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8214,7 +8437,7 @@ func (x *AddApplicationUser) String() string {
 func (*AddApplicationUser) ProtoMessage() {}
 
 func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[82]
+	mi := &file_coordinator_command_command_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8227,7 +8450,7 @@ func (x *AddApplicationUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddApplicationUser.ProtoReflect.Descriptor instead.
 func (*AddApplicationUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{82}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AddApplicationUser) GetUser() string {
@@ -8255,7 +8478,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8490,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[83]
+	mi := &file_coordinator_command_command_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8280,7 +8503,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{83}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RevokeToken) GetUser() string {
@@ -8310,7 +8533,7 @@ type SetAccess struct {
 
 func (x *SetAccess) Reset() {
 	*x = SetAccess{}
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8322,7 +8545,7 @@ func (x *SetAccess) String() string {
 func (*SetAccess) ProtoMessage() {}
 
 func (x *SetAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[84]
+	mi := &file_coordinator_command_command_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8335,7 +8558,7 @@ func (x *SetAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAccess.ProtoReflect.Descriptor instead.
 func (*SetAccess) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{84}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetAccess) GetKind() SetAccess_Kind {
@@ -8379,7 +8602,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8391,7 +8614,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[85]
+	mi := &file_coordinator_command_command_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8404,7 +8627,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{85}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecordLogin) GetUser() string {
@@ -8446,7 +8669,7 @@ type ExpireAudit struct {
 
 func (x *ExpireAudit) Reset() {
 	*x = ExpireAudit{}
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8458,7 +8681,7 @@ func (x *ExpireAudit) String() string {
 func (*ExpireAudit) ProtoMessage() {}
 
 func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[86]
+	mi := &file_coordinator_command_command_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8471,7 +8694,7 @@ func (x *ExpireAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireAudit.ProtoReflect.Descriptor instead.
 func (*ExpireAudit) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{86}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ExpireAudit) GetBeforeUs() int64 {
@@ -8500,7 +8723,7 @@ type InviteUser struct {
 
 func (x *InviteUser) Reset() {
 	*x = InviteUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8512,7 +8735,7 @@ func (x *InviteUser) String() string {
 func (*InviteUser) ProtoMessage() {}
 
 func (x *InviteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[87]
+	mi := &file_coordinator_command_command_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8525,7 +8748,7 @@ func (x *InviteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteUser.ProtoReflect.Descriptor instead.
 func (*InviteUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{87}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *InviteUser) GetUser() string {
@@ -8562,7 +8785,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8574,7 +8797,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[88]
+	mi := &file_coordinator_command_command_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8587,7 +8810,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{88}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -8637,7 +8860,7 @@ type StartSession struct {
 
 func (x *StartSession) Reset() {
 	*x = StartSession{}
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8649,7 +8872,7 @@ func (x *StartSession) String() string {
 func (*StartSession) ProtoMessage() {}
 
 func (x *StartSession) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[89]
+	mi := &file_coordinator_command_command_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8662,7 +8885,7 @@ func (x *StartSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartSession.ProtoReflect.Descriptor instead.
 func (*StartSession) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{89}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StartSession) GetId() string {
@@ -8739,7 +8962,7 @@ type ExpireSessions struct {
 
 func (x *ExpireSessions) Reset() {
 	*x = ExpireSessions{}
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +8974,7 @@ func (x *ExpireSessions) String() string {
 func (*ExpireSessions) ProtoMessage() {}
 
 func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[90]
+	mi := &file_coordinator_command_command_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +8987,7 @@ func (x *ExpireSessions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireSessions.ProtoReflect.Descriptor instead.
 func (*ExpireSessions) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{90}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ExpireSessions) GetUser() string {
@@ -8792,7 +9015,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8804,7 +9027,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[91]
+	mi := &file_coordinator_command_command_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8817,7 +9040,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{91}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DeleteGroup) GetName() string {
@@ -8839,7 +9062,7 @@ type MarkNotified struct {
 
 func (x *MarkNotified) Reset() {
 	*x = MarkNotified{}
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8851,7 +9074,7 @@ func (x *MarkNotified) String() string {
 func (*MarkNotified) ProtoMessage() {}
 
 func (x *MarkNotified) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[92]
+	mi := &file_coordinator_command_command_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8864,7 +9087,7 @@ func (x *MarkNotified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNotified.ProtoReflect.Descriptor instead.
 func (*MarkNotified) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{92}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *MarkNotified) GetNotify() string {
@@ -8899,7 +9122,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8911,7 +9134,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[93]
+	mi := &file_coordinator_command_command_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8924,7 +9147,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{93}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Notice) GetJob() string {
@@ -8954,7 +9177,7 @@ type SetWebhook struct {
 
 func (x *SetWebhook) Reset() {
 	*x = SetWebhook{}
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8966,7 +9189,7 @@ func (x *SetWebhook) String() string {
 func (*SetWebhook) ProtoMessage() {}
 
 func (x *SetWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[94]
+	mi := &file_coordinator_command_command_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8979,7 +9202,7 @@ func (x *SetWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWebhook.ProtoReflect.Descriptor instead.
 func (*SetWebhook) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{94}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SetWebhook) GetUser() string {
@@ -9014,7 +9237,7 @@ type SetAlerts struct {
 
 func (x *SetAlerts) Reset() {
 	*x = SetAlerts{}
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9026,7 +9249,7 @@ func (x *SetAlerts) String() string {
 func (*SetAlerts) ProtoMessage() {}
 
 func (x *SetAlerts) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[95]
+	mi := &file_coordinator_command_command_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9039,7 +9262,7 @@ func (x *SetAlerts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAlerts.ProtoReflect.Descriptor instead.
 func (*SetAlerts) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{95}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *SetAlerts) GetUser() string {
@@ -9070,7 +9293,7 @@ type ShareJob struct {
 
 func (x *ShareJob) Reset() {
 	*x = ShareJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9082,7 +9305,7 @@ func (x *ShareJob) String() string {
 func (*ShareJob) ProtoMessage() {}
 
 func (x *ShareJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[96]
+	mi := &file_coordinator_command_command_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9095,7 +9318,7 @@ func (x *ShareJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareJob.ProtoReflect.Descriptor instead.
 func (*ShareJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{96}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ShareJob) GetId() string {
@@ -9146,7 +9369,7 @@ type AddLink struct {
 
 func (x *AddLink) Reset() {
 	*x = AddLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9158,7 +9381,7 @@ func (x *AddLink) String() string {
 func (*AddLink) ProtoMessage() {}
 
 func (x *AddLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[97]
+	mi := &file_coordinator_command_command_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9171,7 +9394,7 @@ func (x *AddLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddLink.ProtoReflect.Descriptor instead.
 func (*AddLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{97}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *AddLink) GetJob() string {
@@ -9213,7 +9436,7 @@ type RevokeLink struct {
 
 func (x *RevokeLink) Reset() {
 	*x = RevokeLink{}
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9225,7 +9448,7 @@ func (x *RevokeLink) String() string {
 func (*RevokeLink) ProtoMessage() {}
 
 func (x *RevokeLink) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[98]
+	mi := &file_coordinator_command_command_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9238,7 +9461,7 @@ func (x *RevokeLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLink.ProtoReflect.Descriptor instead.
 func (*RevokeLink) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{98}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RevokeLink) GetJob() string {
@@ -9270,7 +9493,7 @@ type SetClosed struct {
 
 func (x *SetClosed) Reset() {
 	*x = SetClosed{}
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9282,7 +9505,7 @@ func (x *SetClosed) String() string {
 func (*SetClosed) ProtoMessage() {}
 
 func (x *SetClosed) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[99]
+	mi := &file_coordinator_command_command_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9295,7 +9518,7 @@ func (x *SetClosed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClosed.ProtoReflect.Descriptor instead.
 func (*SetClosed) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{99}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *SetClosed) GetKind() SetAccess_Kind {
@@ -9344,7 +9567,7 @@ type PutFirst struct {
 
 func (x *PutFirst) Reset() {
 	*x = PutFirst{}
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9356,7 +9579,7 @@ func (x *PutFirst) String() string {
 func (*PutFirst) ProtoMessage() {}
 
 func (x *PutFirst) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[100]
+	mi := &file_coordinator_command_command_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9369,7 +9592,7 @@ func (x *PutFirst) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFirst.ProtoReflect.Descriptor instead.
 func (*PutFirst) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{100}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *PutFirst) GetId() string {
@@ -9399,7 +9622,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9411,7 +9634,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[101]
+	mi := &file_coordinator_command_command_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9424,7 +9647,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{101}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Value) GetName() string {
@@ -9469,7 +9692,7 @@ type BeginUpload struct {
 
 func (x *BeginUpload) Reset() {
 	*x = BeginUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9481,7 +9704,7 @@ func (x *BeginUpload) String() string {
 func (*BeginUpload) ProtoMessage() {}
 
 func (x *BeginUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[102]
+	mi := &file_coordinator_command_command_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9494,7 +9717,7 @@ func (x *BeginUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginUpload.ProtoReflect.Descriptor instead.
 func (*BeginUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{102}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BeginUpload) GetId() string {
@@ -9544,7 +9767,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9556,7 +9779,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[103]
+	mi := &file_coordinator_command_command_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9569,7 +9792,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{103}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *FinishUpload) GetId() string {
@@ -9605,7 +9828,7 @@ type RemoveUpload struct {
 
 func (x *RemoveUpload) Reset() {
 	*x = RemoveUpload{}
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9617,7 +9840,7 @@ func (x *RemoveUpload) String() string {
 func (*RemoveUpload) ProtoMessage() {}
 
 func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[104]
+	mi := &file_coordinator_command_command_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9630,7 +9853,7 @@ func (x *RemoveUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveUpload.ProtoReflect.Descriptor instead.
 func (*RemoveUpload) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{104}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveUpload) GetId() string {
@@ -9668,7 +9891,7 @@ type HoldSweepFiles struct {
 
 func (x *HoldSweepFiles) Reset() {
 	*x = HoldSweepFiles{}
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9680,7 +9903,7 @@ func (x *HoldSweepFiles) String() string {
 func (*HoldSweepFiles) ProtoMessage() {}
 
 func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[105]
+	mi := &file_coordinator_command_command_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9693,7 +9916,7 @@ func (x *HoldSweepFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSweepFiles.ProtoReflect.Descriptor instead.
 func (*HoldSweepFiles) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{105}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *HoldSweepFiles) GetId() string {
@@ -9749,7 +9972,7 @@ type SaveSweep struct {
 
 func (x *SaveSweep) Reset() {
 	*x = SaveSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9761,7 +9984,7 @@ func (x *SaveSweep) String() string {
 func (*SaveSweep) ProtoMessage() {}
 
 func (x *SaveSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[106]
+	mi := &file_coordinator_command_command_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9774,7 +9997,7 @@ func (x *SaveSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSweep.ProtoReflect.Descriptor instead.
 func (*SaveSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{106}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SaveSweep) GetId() string {
@@ -9898,7 +10121,7 @@ type ChangeSweep struct {
 
 func (x *ChangeSweep) Reset() {
 	*x = ChangeSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9910,7 +10133,7 @@ func (x *ChangeSweep) String() string {
 func (*ChangeSweep) ProtoMessage() {}
 
 func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[107]
+	mi := &file_coordinator_command_command_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9923,7 +10146,7 @@ func (x *ChangeSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSweep.ProtoReflect.Descriptor instead.
 func (*ChangeSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{107}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangeSweep) GetId() string {
@@ -9985,7 +10208,7 @@ type PassSweep struct {
 
 func (x *PassSweep) Reset() {
 	*x = PassSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9997,7 +10220,7 @@ func (x *PassSweep) String() string {
 func (*PassSweep) ProtoMessage() {}
 
 func (x *PassSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[108]
+	mi := &file_coordinator_command_command_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10010,7 +10233,7 @@ func (x *PassSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PassSweep.ProtoReflect.Descriptor instead.
 func (*PassSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{108}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PassSweep) GetId() string {
@@ -10034,7 +10257,7 @@ type ResetRows struct {
 
 func (x *ResetRows) Reset() {
 	*x = ResetRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10046,7 +10269,7 @@ func (x *ResetRows) String() string {
 func (*ResetRows) ProtoMessage() {}
 
 func (x *ResetRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[109]
+	mi := &file_coordinator_command_command_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10059,7 +10282,7 @@ func (x *ResetRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows.ProtoReflect.Descriptor instead.
 func (*ResetRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResetRows) GetId() string {
@@ -10102,7 +10325,7 @@ type StartRows struct {
 
 func (x *StartRows) Reset() {
 	*x = StartRows{}
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10114,7 +10337,7 @@ func (x *StartRows) String() string {
 func (*StartRows) ProtoMessage() {}
 
 func (x *StartRows) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[110]
+	mi := &file_coordinator_command_command_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10127,7 +10350,7 @@ func (x *StartRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRows.ProtoReflect.Descriptor instead.
 func (*StartRows) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{110}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *StartRows) GetId() string {
@@ -10163,7 +10386,7 @@ type RowOfSweep struct {
 
 func (x *RowOfSweep) Reset() {
 	*x = RowOfSweep{}
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10175,7 +10398,7 @@ func (x *RowOfSweep) String() string {
 func (*RowOfSweep) ProtoMessage() {}
 
 func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[111]
+	mi := &file_coordinator_command_command_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10188,7 +10411,7 @@ func (x *RowOfSweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep.ProtoReflect.Descriptor instead.
 func (*RowOfSweep) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RowOfSweep) GetIndex() uint32 {
@@ -10223,7 +10446,7 @@ type ImportJobs struct {
 
 func (x *ImportJobs) Reset() {
 	*x = ImportJobs{}
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10235,7 +10458,7 @@ func (x *ImportJobs) String() string {
 func (*ImportJobs) ProtoMessage() {}
 
 func (x *ImportJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[112]
+	mi := &file_coordinator_command_command_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10248,7 +10471,7 @@ func (x *ImportJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportJobs.ProtoReflect.Descriptor instead.
 func (*ImportJobs) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ImportJobs) GetSource() string {
@@ -10292,7 +10515,7 @@ type ImportedJob struct {
 
 func (x *ImportedJob) Reset() {
 	*x = ImportedJob{}
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10304,7 +10527,7 @@ func (x *ImportedJob) String() string {
 func (*ImportedJob) ProtoMessage() {}
 
 func (x *ImportedJob) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[113]
+	mi := &file_coordinator_command_command_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10317,7 +10540,7 @@ func (x *ImportedJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedJob.ProtoReflect.Descriptor instead.
 func (*ImportedJob) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{113}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ImportedJob) GetRequest() *CreateJob {
@@ -10436,7 +10659,7 @@ type ImportedPart struct {
 
 func (x *ImportedPart) Reset() {
 	*x = ImportedPart{}
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10448,7 +10671,7 @@ func (x *ImportedPart) String() string {
 func (*ImportedPart) ProtoMessage() {}
 
 func (x *ImportedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[114]
+	mi := &file_coordinator_command_command_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10461,7 +10684,7 @@ func (x *ImportedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedPart.ProtoReflect.Descriptor instead.
 func (*ImportedPart) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ImportedPart) GetFiles() []*File {
@@ -10490,7 +10713,7 @@ type StageImport struct {
 
 func (x *StageImport) Reset() {
 	*x = StageImport{}
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10502,7 +10725,7 @@ func (x *StageImport) String() string {
 func (*StageImport) ProtoMessage() {}
 
 func (x *StageImport) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[115]
+	mi := &file_coordinator_command_command_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10515,7 +10738,7 @@ func (x *StageImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageImport.ProtoReflect.Descriptor instead.
 func (*StageImport) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{115}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StageImport) GetJob() string {
@@ -10551,7 +10774,7 @@ type ImportOutcome struct {
 
 func (x *ImportOutcome) Reset() {
 	*x = ImportOutcome{}
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10563,7 +10786,7 @@ func (x *ImportOutcome) String() string {
 func (*ImportOutcome) ProtoMessage() {}
 
 func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[116]
+	mi := &file_coordinator_command_command_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10576,7 +10799,7 @@ func (x *ImportOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportOutcome.ProtoReflect.Descriptor instead.
 func (*ImportOutcome) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{116}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ImportOutcome) GetKind() ImportOutcome_Kind {
@@ -10614,7 +10837,7 @@ type ImportUser struct {
 
 func (x *ImportUser) Reset() {
 	*x = ImportUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10626,7 +10849,7 @@ func (x *ImportUser) String() string {
 func (*ImportUser) ProtoMessage() {}
 
 func (x *ImportUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[117]
+	mi := &file_coordinator_command_command_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10639,7 +10862,7 @@ func (x *ImportUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUser.ProtoReflect.Descriptor instead.
 func (*ImportUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{117}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ImportUser) GetName() string {
@@ -10683,7 +10906,7 @@ type FormerUser struct {
 
 func (x *FormerUser) Reset() {
 	*x = FormerUser{}
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10695,7 +10918,7 @@ func (x *FormerUser) String() string {
 func (*FormerUser) ProtoMessage() {}
 
 func (x *FormerUser) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[118]
+	mi := &file_coordinator_command_command_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10708,7 +10931,7 @@ func (x *FormerUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerUser.ProtoReflect.Descriptor instead.
 func (*FormerUser) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{118}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *FormerUser) GetName() string {
@@ -10750,7 +10973,7 @@ type ResetRows_Row struct {
 
 func (x *ResetRows_Row) Reset() {
 	*x = ResetRows_Row{}
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10762,7 +10985,7 @@ func (x *ResetRows_Row) String() string {
 func (*ResetRows_Row) ProtoMessage() {}
 
 func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[119]
+	mi := &file_coordinator_command_command_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10775,7 +10998,7 @@ func (x *ResetRows_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRows_Row.ProtoReflect.Descriptor instead.
 func (*ResetRows_Row) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{109, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{112, 0}
 }
 
 func (x *ResetRows_Row) GetIndex() uint32 {
@@ -10810,7 +11033,7 @@ type RowOfSweep_Source struct {
 
 func (x *RowOfSweep_Source) Reset() {
 	*x = RowOfSweep_Source{}
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10822,7 +11045,7 @@ func (x *RowOfSweep_Source) String() string {
 func (*RowOfSweep_Source) ProtoMessage() {}
 
 func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
-	mi := &file_coordinator_command_command_proto_msgTypes[120]
+	mi := &file_coordinator_command_command_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10835,7 +11058,7 @@ func (x *RowOfSweep_Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowOfSweep_Source.ProtoReflect.Descriptor instead.
 func (*RowOfSweep_Source) Descriptor() ([]byte, []int) {
-	return file_coordinator_command_command_proto_rawDescGZIP(), []int{111, 0}
+	return file_coordinator_command_command_proto_rawDescGZIP(), []int{114, 0}
 }
 
 func (x *RowOfSweep_Source) GetSweep() string {
@@ -11196,16 +11419,21 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x05R\x04part\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12.\n" +
-	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\xdf\x01\n" +
+	"\x05files\x18\x05 \x03(\v2\x18.consort.command.v1.FileR\x05files\"\x94\x02\n" +
 	"\tResources\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x05R\x05nodes\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\x05R\x05tasks\x12\x14\n" +
 	"\x05cores\x18\x03 \x01(\x05R\x05cores\x12\x12\n" +
 	"\x04gpus\x18\x04 \x01(\x05R\x04gpus\x12!\n" +
-	"\fmemory_bytes\x18\x05 \x01(\x03R\vmemoryBytes\x12#\n" +
+	"\fmemory_bytes\x18\x05 \x01(\x03R\vmemoryBytes\x123\n" +
+	"\x15shortest_part_seconds\x18\x90\x03 \x01(\x03R\x13shortestPartSeconds\x12#\n" +
 	"\rscratch_bytes\x18\x06 \x01(\x03R\fscratchBytes\x12\x18\n" +
 	"\anetwork\x18\a \x01(\bR\anetwork\x12\x1a\n" +
-	"\bfeatures\x18\b \x03(\tR\bfeatures\"=\n" +
+	"\bfeatures\x18\b \x03(\tR\bfeatures\"[\n" +
+	"\fRaisedMemory\x12\x14\n" +
+	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12\x1a\n" +
+	"\bfeatures\x18\x02 \x03(\tR\bfeatures\x12\x19\n" +
+	"\bby_sweep\x18\x03 \x01(\bR\abySweep\"=\n" +
 	"\x05Retry\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x05R\x03max\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x12\n" +
@@ -11234,7 +11462,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xae\b\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xe5\b\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -11270,7 +11498,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\breplaces\x18\xab\x01 \x01(\tR\breplaces\x12\x19\n" +
 	"\afailure\x18\xac\x01 \x01(\tR\afailure\x12\x1c\n" +
 	"\tfailed_by\x18\xad\x01 \x01(\tR\bfailedBy\x12&\n" +
-	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\"\xd3\x04\n" +
+	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12%\n" +
+	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
+	"moreMemory\x88\x01\x01B\x0e\n" +
+	"\f_more_memory\"\x8a\x05\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +
@@ -11285,12 +11516,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\bpriority\x18= \x01(\x11H\x04R\bpriority\x88\x01\x01\x12?\n" +
 	"\vsite_choice\x18> \x01(\v2\x1e.consort.command.v1.SiteChoiceR\n" +
 	"siteChoice\x12!\n" +
-	"\fread_version\x18? \x01(\x04R\vreadVersionB\b\n" +
+	"\fread_version\x18? \x01(\x04R\vreadVersion\x12%\n" +
+	"\vmore_memory\x18\xa4\x03 \x01(\bH\x05R\n" +
+	"moreMemory\x88\x01\x01B\b\n" +
 	"\x06_labelB\x14\n" +
 	"\x12_run_limit_secondsB\x11\n" +
 	"\x0f_destruction_usB\t\n" +
 	"\a_notifyB\v\n" +
-	"\t_priority\"\x18\n" +
+	"\t_priorityB\x0e\n" +
+	"\f_more_memory\"\x18\n" +
 	"\x06RunJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"H\n" +
 	"\bAbortJob\x12\x0e\n" +
@@ -11459,7 +11693,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x128\n" +
 	"\bmanifest\x18\x04 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12/\n" +
 	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x128\n" +
-	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xf1\x02\n" +
+	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xe8\x03\n" +
 	"\vFailAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -11474,7 +11708,20 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"incomplete\x12\x1d\n" +
 	"\n" +
 	"may_resume\x18\n" +
-	" \x01(\bR\tmayResume\"\xc0\x01\n" +
+	" \x01(\bR\tmayResume\x12-\n" +
+	"\x04stop\x18\x90\x03 \x01(\v2\x18.consort.command.v1.StopR\x04stop\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\"\x80\x01\n" +
+	"\x04Stop\x128\n" +
+	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
+	"\n" +
+	"checkpoint\x18\x02 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\"d\n" +
+	"\n" +
+	"Checkpoint\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
+	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x14\n" +
+	"\x05files\x18\x04 \x01(\x03R\x05files\"\xc0\x01\n" +
 	"\bManifest\x12\x14\n" +
 	"\x05parts\x18\x01 \x01(\x05R\x05parts\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x124\n" +
@@ -11852,7 +12099,7 @@ func file_coordinator_command_command_proto_rawDescGZIP() []byte {
 }
 
 var file_coordinator_command_command_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 121)
+var file_coordinator_command_command_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_coordinator_command_command_proto_goTypes = []any{
 	(Result_Code)(0),                // 0: consort.command.v1.Result.Code
 	(Remove_Kind)(0),                // 1: consort.command.v1.Remove.Kind
@@ -11890,99 +12137,102 @@ var file_coordinator_command_command_proto_goTypes = []any{
 	(*Folder)(nil),                  // 33: consort.command.v1.Folder
 	(*HoldFolder)(nil),              // 34: consort.command.v1.HoldFolder
 	(*Resources)(nil),               // 35: consort.command.v1.Resources
-	(*Retry)(nil),                   // 36: consort.command.v1.Retry
-	(*Credential)(nil),              // 37: consort.command.v1.Credential
-	(*SaveCredential)(nil),          // 38: consort.command.v1.SaveCredential
-	(*DeleteCredential)(nil),        // 39: consort.command.v1.DeleteCredential
-	(*SiteChoice)(nil),              // 40: consort.command.v1.SiteChoice
-	(*CreateJob)(nil),               // 41: consort.command.v1.CreateJob
-	(*UpdateJob)(nil),               // 42: consort.command.v1.UpdateJob
-	(*RunJob)(nil),                  // 43: consort.command.v1.RunJob
-	(*AbortJob)(nil),                // 44: consort.command.v1.AbortJob
-	(*DeleteJobs)(nil),              // 45: consort.command.v1.DeleteJobs
-	(*ArchiveJobs)(nil),             // 46: consort.command.v1.ArchiveJobs
-	(*Purge)(nil),                   // 47: consort.command.v1.Purge
-	(*GrantLeases)(nil),             // 48: consort.command.v1.GrantLeases
-	(*Energy)(nil),                  // 49: consort.command.v1.Energy
-	(*CountStoredUse)(nil),          // 50: consort.command.v1.CountStoredUse
-	(*SetBudget)(nil),               // 51: consort.command.v1.SetBudget
-	(*Lease)(nil),                   // 52: consort.command.v1.Lease
-	(*ReturnLease)(nil),             // 53: consort.command.v1.ReturnLease
-	(*Usage)(nil),                   // 54: consort.command.v1.Usage
-	(*LogFile)(nil),                 // 55: consort.command.v1.LogFile
-	(*Transfer)(nil),                // 56: consort.command.v1.Transfer
-	(*Fragment)(nil),                // 57: consort.command.v1.Fragment
-	(*Software)(nil),                // 58: consort.command.v1.Software
-	(*Config)(nil),                  // 59: consort.command.v1.Config
-	(*Facts)(nil),                   // 60: consort.command.v1.Facts
-	(*ReportAttempt)(nil),           // 61: consort.command.v1.ReportAttempt
-	(*File)(nil),                    // 62: consort.command.v1.File
-	(*StageManifest)(nil),           // 63: consort.command.v1.StageManifest
-	(*Output)(nil),                  // 64: consort.command.v1.Output
-	(*Stay)(nil),                    // 65: consort.command.v1.Stay
-	(*ChangeStay)(nil),              // 66: consort.command.v1.ChangeStay
-	(*Commit)(nil),                  // 67: consort.command.v1.Commit
-	(*FailAttempt)(nil),             // 68: consort.command.v1.FailAttempt
-	(*Manifest)(nil),                // 69: consort.command.v1.Manifest
-	(*CloseAttempt)(nil),            // 70: consort.command.v1.CloseAttempt
-	(*AddSite)(nil),                 // 71: consort.command.v1.AddSite
-	(*EnrolSite)(nil),               // 72: consort.command.v1.EnrolSite
-	(*RevokeSite)(nil),              // 73: consort.command.v1.RevokeSite
-	(*Downtime)(nil),                // 74: consort.command.v1.Downtime
-	(*PlanDowntime)(nil),            // 75: consort.command.v1.PlanDowntime
-	(*CancelDowntime)(nil),          // 76: consort.command.v1.CancelDowntime
-	(*Announcement)(nil),            // 77: consort.command.v1.Announcement
-	(*StartTests)(nil),              // 78: consort.command.v1.StartTests
-	(*EndTests)(nil),                // 79: consort.command.v1.EndTests
-	(*RequestTests)(nil),            // 80: consort.command.v1.RequestTests
-	(*ForgetContent)(nil),           // 81: consort.command.v1.ForgetContent
-	(*ExpireRequests)(nil),          // 82: consort.command.v1.ExpireRequests
-	(*Retract)(nil),                 // 83: consort.command.v1.Retract
-	(*MarkSeen)(nil),                // 84: consort.command.v1.MarkSeen
-	(*Names)(nil),                   // 85: consort.command.v1.Names
-	(*SaveUser)(nil),                // 86: consort.command.v1.SaveUser
-	(*ConnectOpenID)(nil),           // 87: consort.command.v1.ConnectOpenID
-	(*SaveGroup)(nil),               // 88: consort.command.v1.SaveGroup
-	(*AddToken)(nil),                // 89: consort.command.v1.AddToken
-	(*AddApplicationUser)(nil),      // 90: consort.command.v1.AddApplicationUser
-	(*RevokeToken)(nil),             // 91: consort.command.v1.RevokeToken
-	(*SetAccess)(nil),               // 92: consort.command.v1.SetAccess
-	(*RecordLogin)(nil),             // 93: consort.command.v1.RecordLogin
-	(*ExpireAudit)(nil),             // 94: consort.command.v1.ExpireAudit
-	(*InviteUser)(nil),              // 95: consort.command.v1.InviteUser
-	(*SetPassword)(nil),             // 96: consort.command.v1.SetPassword
-	(*StartSession)(nil),            // 97: consort.command.v1.StartSession
-	(*ExpireSessions)(nil),          // 98: consort.command.v1.ExpireSessions
-	(*DeleteGroup)(nil),             // 99: consort.command.v1.DeleteGroup
-	(*MarkNotified)(nil),            // 100: consort.command.v1.MarkNotified
-	(*Notice)(nil),                  // 101: consort.command.v1.Notice
-	(*SetWebhook)(nil),              // 102: consort.command.v1.SetWebhook
-	(*SetAlerts)(nil),               // 103: consort.command.v1.SetAlerts
-	(*ShareJob)(nil),                // 104: consort.command.v1.ShareJob
-	(*AddLink)(nil),                 // 105: consort.command.v1.AddLink
-	(*RevokeLink)(nil),              // 106: consort.command.v1.RevokeLink
-	(*SetClosed)(nil),               // 107: consort.command.v1.SetClosed
-	(*PutFirst)(nil),                // 108: consort.command.v1.PutFirst
-	(*Value)(nil),                   // 109: consort.command.v1.Value
-	(*BeginUpload)(nil),             // 110: consort.command.v1.BeginUpload
-	(*FinishUpload)(nil),            // 111: consort.command.v1.FinishUpload
-	(*RemoveUpload)(nil),            // 112: consort.command.v1.RemoveUpload
-	(*HoldSweepFiles)(nil),          // 113: consort.command.v1.HoldSweepFiles
-	(*SaveSweep)(nil),               // 114: consort.command.v1.SaveSweep
-	(*ChangeSweep)(nil),             // 115: consort.command.v1.ChangeSweep
-	(*PassSweep)(nil),               // 116: consort.command.v1.PassSweep
-	(*ResetRows)(nil),               // 117: consort.command.v1.ResetRows
-	(*StartRows)(nil),               // 118: consort.command.v1.StartRows
-	(*RowOfSweep)(nil),              // 119: consort.command.v1.RowOfSweep
-	(*ImportJobs)(nil),              // 120: consort.command.v1.ImportJobs
-	(*ImportedJob)(nil),             // 121: consort.command.v1.ImportedJob
-	(*ImportedPart)(nil),            // 122: consort.command.v1.ImportedPart
-	(*StageImport)(nil),             // 123: consort.command.v1.StageImport
-	(*ImportOutcome)(nil),           // 124: consort.command.v1.ImportOutcome
-	(*ImportUser)(nil),              // 125: consort.command.v1.ImportUser
-	(*FormerUser)(nil),              // 126: consort.command.v1.FormerUser
-	(*ResetRows_Row)(nil),           // 127: consort.command.v1.ResetRows.Row
-	(*RowOfSweep_Source)(nil),       // 128: consort.command.v1.RowOfSweep.Source
+	(*RaisedMemory)(nil),            // 36: consort.command.v1.RaisedMemory
+	(*Retry)(nil),                   // 37: consort.command.v1.Retry
+	(*Credential)(nil),              // 38: consort.command.v1.Credential
+	(*SaveCredential)(nil),          // 39: consort.command.v1.SaveCredential
+	(*DeleteCredential)(nil),        // 40: consort.command.v1.DeleteCredential
+	(*SiteChoice)(nil),              // 41: consort.command.v1.SiteChoice
+	(*CreateJob)(nil),               // 42: consort.command.v1.CreateJob
+	(*UpdateJob)(nil),               // 43: consort.command.v1.UpdateJob
+	(*RunJob)(nil),                  // 44: consort.command.v1.RunJob
+	(*AbortJob)(nil),                // 45: consort.command.v1.AbortJob
+	(*DeleteJobs)(nil),              // 46: consort.command.v1.DeleteJobs
+	(*ArchiveJobs)(nil),             // 47: consort.command.v1.ArchiveJobs
+	(*Purge)(nil),                   // 48: consort.command.v1.Purge
+	(*GrantLeases)(nil),             // 49: consort.command.v1.GrantLeases
+	(*Energy)(nil),                  // 50: consort.command.v1.Energy
+	(*CountStoredUse)(nil),          // 51: consort.command.v1.CountStoredUse
+	(*SetBudget)(nil),               // 52: consort.command.v1.SetBudget
+	(*Lease)(nil),                   // 53: consort.command.v1.Lease
+	(*ReturnLease)(nil),             // 54: consort.command.v1.ReturnLease
+	(*Usage)(nil),                   // 55: consort.command.v1.Usage
+	(*LogFile)(nil),                 // 56: consort.command.v1.LogFile
+	(*Transfer)(nil),                // 57: consort.command.v1.Transfer
+	(*Fragment)(nil),                // 58: consort.command.v1.Fragment
+	(*Software)(nil),                // 59: consort.command.v1.Software
+	(*Config)(nil),                  // 60: consort.command.v1.Config
+	(*Facts)(nil),                   // 61: consort.command.v1.Facts
+	(*ReportAttempt)(nil),           // 62: consort.command.v1.ReportAttempt
+	(*File)(nil),                    // 63: consort.command.v1.File
+	(*StageManifest)(nil),           // 64: consort.command.v1.StageManifest
+	(*Output)(nil),                  // 65: consort.command.v1.Output
+	(*Stay)(nil),                    // 66: consort.command.v1.Stay
+	(*ChangeStay)(nil),              // 67: consort.command.v1.ChangeStay
+	(*Commit)(nil),                  // 68: consort.command.v1.Commit
+	(*FailAttempt)(nil),             // 69: consort.command.v1.FailAttempt
+	(*Stop)(nil),                    // 70: consort.command.v1.Stop
+	(*Checkpoint)(nil),              // 71: consort.command.v1.Checkpoint
+	(*Manifest)(nil),                // 72: consort.command.v1.Manifest
+	(*CloseAttempt)(nil),            // 73: consort.command.v1.CloseAttempt
+	(*AddSite)(nil),                 // 74: consort.command.v1.AddSite
+	(*EnrolSite)(nil),               // 75: consort.command.v1.EnrolSite
+	(*RevokeSite)(nil),              // 76: consort.command.v1.RevokeSite
+	(*Downtime)(nil),                // 77: consort.command.v1.Downtime
+	(*PlanDowntime)(nil),            // 78: consort.command.v1.PlanDowntime
+	(*CancelDowntime)(nil),          // 79: consort.command.v1.CancelDowntime
+	(*Announcement)(nil),            // 80: consort.command.v1.Announcement
+	(*StartTests)(nil),              // 81: consort.command.v1.StartTests
+	(*EndTests)(nil),                // 82: consort.command.v1.EndTests
+	(*RequestTests)(nil),            // 83: consort.command.v1.RequestTests
+	(*ForgetContent)(nil),           // 84: consort.command.v1.ForgetContent
+	(*ExpireRequests)(nil),          // 85: consort.command.v1.ExpireRequests
+	(*Retract)(nil),                 // 86: consort.command.v1.Retract
+	(*MarkSeen)(nil),                // 87: consort.command.v1.MarkSeen
+	(*Names)(nil),                   // 88: consort.command.v1.Names
+	(*SaveUser)(nil),                // 89: consort.command.v1.SaveUser
+	(*ConnectOpenID)(nil),           // 90: consort.command.v1.ConnectOpenID
+	(*SaveGroup)(nil),               // 91: consort.command.v1.SaveGroup
+	(*AddToken)(nil),                // 92: consort.command.v1.AddToken
+	(*AddApplicationUser)(nil),      // 93: consort.command.v1.AddApplicationUser
+	(*RevokeToken)(nil),             // 94: consort.command.v1.RevokeToken
+	(*SetAccess)(nil),               // 95: consort.command.v1.SetAccess
+	(*RecordLogin)(nil),             // 96: consort.command.v1.RecordLogin
+	(*ExpireAudit)(nil),             // 97: consort.command.v1.ExpireAudit
+	(*InviteUser)(nil),              // 98: consort.command.v1.InviteUser
+	(*SetPassword)(nil),             // 99: consort.command.v1.SetPassword
+	(*StartSession)(nil),            // 100: consort.command.v1.StartSession
+	(*ExpireSessions)(nil),          // 101: consort.command.v1.ExpireSessions
+	(*DeleteGroup)(nil),             // 102: consort.command.v1.DeleteGroup
+	(*MarkNotified)(nil),            // 103: consort.command.v1.MarkNotified
+	(*Notice)(nil),                  // 104: consort.command.v1.Notice
+	(*SetWebhook)(nil),              // 105: consort.command.v1.SetWebhook
+	(*SetAlerts)(nil),               // 106: consort.command.v1.SetAlerts
+	(*ShareJob)(nil),                // 107: consort.command.v1.ShareJob
+	(*AddLink)(nil),                 // 108: consort.command.v1.AddLink
+	(*RevokeLink)(nil),              // 109: consort.command.v1.RevokeLink
+	(*SetClosed)(nil),               // 110: consort.command.v1.SetClosed
+	(*PutFirst)(nil),                // 111: consort.command.v1.PutFirst
+	(*Value)(nil),                   // 112: consort.command.v1.Value
+	(*BeginUpload)(nil),             // 113: consort.command.v1.BeginUpload
+	(*FinishUpload)(nil),            // 114: consort.command.v1.FinishUpload
+	(*RemoveUpload)(nil),            // 115: consort.command.v1.RemoveUpload
+	(*HoldSweepFiles)(nil),          // 116: consort.command.v1.HoldSweepFiles
+	(*SaveSweep)(nil),               // 117: consort.command.v1.SaveSweep
+	(*ChangeSweep)(nil),             // 118: consort.command.v1.ChangeSweep
+	(*PassSweep)(nil),               // 119: consort.command.v1.PassSweep
+	(*ResetRows)(nil),               // 120: consort.command.v1.ResetRows
+	(*StartRows)(nil),               // 121: consort.command.v1.StartRows
+	(*RowOfSweep)(nil),              // 122: consort.command.v1.RowOfSweep
+	(*ImportJobs)(nil),              // 123: consort.command.v1.ImportJobs
+	(*ImportedJob)(nil),             // 124: consort.command.v1.ImportedJob
+	(*ImportedPart)(nil),            // 125: consort.command.v1.ImportedPart
+	(*StageImport)(nil),             // 126: consort.command.v1.StageImport
+	(*ImportOutcome)(nil),           // 127: consort.command.v1.ImportOutcome
+	(*ImportUser)(nil),              // 128: consort.command.v1.ImportUser
+	(*FormerUser)(nil),              // 129: consort.command.v1.FormerUser
+	(*ResetRows_Row)(nil),           // 130: consort.command.v1.ResetRows.Row
+	(*RowOfSweep_Source)(nil),       // 131: consort.command.v1.RowOfSweep.Source
 }
 var file_coordinator_command_command_proto_depIdxs = []int32{
 	10,  // 0: consort.command.v1.Command.leader_started:type_name -> consort.command.v1.LeaderStarted
@@ -11997,82 +12247,82 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	18,  // 9: consort.command.v1.Command.record_backup:type_name -> consort.command.v1.RecordBackup
 	22,  // 10: consort.command.v1.Command.publish_definition:type_name -> consort.command.v1.PublishDefinition
 	23,  // 11: consort.command.v1.Command.set_definition_status:type_name -> consort.command.v1.SetDefinitionStatus
-	41,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
-	42,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
-	43,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
-	44,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
-	45,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
-	46,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
-	47,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
-	48,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
-	61,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
-	63,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
-	67,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
-	68,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
-	70,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
-	53,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
-	71,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
-	72,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
-	73,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
-	75,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
-	76,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
-	77,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
-	78,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
-	79,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
-	80,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
-	81,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
-	82,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
+	42,  // 12: consort.command.v1.Command.create_job:type_name -> consort.command.v1.CreateJob
+	43,  // 13: consort.command.v1.Command.update_job:type_name -> consort.command.v1.UpdateJob
+	44,  // 14: consort.command.v1.Command.run_job:type_name -> consort.command.v1.RunJob
+	45,  // 15: consort.command.v1.Command.abort_job:type_name -> consort.command.v1.AbortJob
+	46,  // 16: consort.command.v1.Command.delete_jobs:type_name -> consort.command.v1.DeleteJobs
+	47,  // 17: consort.command.v1.Command.archive_jobs:type_name -> consort.command.v1.ArchiveJobs
+	48,  // 18: consort.command.v1.Command.purge:type_name -> consort.command.v1.Purge
+	49,  // 19: consort.command.v1.Command.grant_leases:type_name -> consort.command.v1.GrantLeases
+	62,  // 20: consort.command.v1.Command.report_attempt:type_name -> consort.command.v1.ReportAttempt
+	64,  // 21: consort.command.v1.Command.stage_manifest:type_name -> consort.command.v1.StageManifest
+	68,  // 22: consort.command.v1.Command.commit:type_name -> consort.command.v1.Commit
+	69,  // 23: consort.command.v1.Command.fail_attempt:type_name -> consort.command.v1.FailAttempt
+	73,  // 24: consort.command.v1.Command.close_attempt:type_name -> consort.command.v1.CloseAttempt
+	54,  // 25: consort.command.v1.Command.return_lease:type_name -> consort.command.v1.ReturnLease
+	74,  // 26: consort.command.v1.Command.add_site:type_name -> consort.command.v1.AddSite
+	75,  // 27: consort.command.v1.Command.enrol_site:type_name -> consort.command.v1.EnrolSite
+	76,  // 28: consort.command.v1.Command.revoke_site:type_name -> consort.command.v1.RevokeSite
+	78,  // 29: consort.command.v1.Command.plan_downtime:type_name -> consort.command.v1.PlanDowntime
+	79,  // 30: consort.command.v1.Command.cancel_downtime:type_name -> consort.command.v1.CancelDowntime
+	80,  // 31: consort.command.v1.Command.announce:type_name -> consort.command.v1.Announcement
+	81,  // 32: consort.command.v1.Command.start_tests:type_name -> consort.command.v1.StartTests
+	82,  // 33: consort.command.v1.Command.end_tests:type_name -> consort.command.v1.EndTests
+	83,  // 34: consort.command.v1.Command.request_tests:type_name -> consort.command.v1.RequestTests
+	84,  // 35: consort.command.v1.Command.forget_content:type_name -> consort.command.v1.ForgetContent
+	85,  // 36: consort.command.v1.Command.expire_requests:type_name -> consort.command.v1.ExpireRequests
 	34,  // 37: consort.command.v1.Command.hold_folder:type_name -> consort.command.v1.HoldFolder
-	66,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
-	110, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
-	111, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
-	112, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
-	83,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
-	84,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
-	86,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
-	87,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
-	88,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
-	89,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
-	91,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
-	92,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
-	96,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
-	97,  // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
-	98,  // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
-	95,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
-	104, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
-	105, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
-	106, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
-	93,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
-	94,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
-	99,  // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
-	100, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
-	102, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
-	103, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
-	107, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
-	108, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
+	67,  // 38: consort.command.v1.Command.change_stay:type_name -> consort.command.v1.ChangeStay
+	113, // 39: consort.command.v1.Command.begin_upload:type_name -> consort.command.v1.BeginUpload
+	114, // 40: consort.command.v1.Command.finish_upload:type_name -> consort.command.v1.FinishUpload
+	115, // 41: consort.command.v1.Command.remove_upload:type_name -> consort.command.v1.RemoveUpload
+	86,  // 42: consort.command.v1.Command.retract:type_name -> consort.command.v1.Retract
+	87,  // 43: consort.command.v1.Command.mark_seen:type_name -> consort.command.v1.MarkSeen
+	89,  // 44: consort.command.v1.Command.save_user:type_name -> consort.command.v1.SaveUser
+	90,  // 45: consort.command.v1.Command.connect_openid:type_name -> consort.command.v1.ConnectOpenID
+	91,  // 46: consort.command.v1.Command.save_group:type_name -> consort.command.v1.SaveGroup
+	92,  // 47: consort.command.v1.Command.add_token:type_name -> consort.command.v1.AddToken
+	94,  // 48: consort.command.v1.Command.revoke_token:type_name -> consort.command.v1.RevokeToken
+	95,  // 49: consort.command.v1.Command.set_access:type_name -> consort.command.v1.SetAccess
+	99,  // 50: consort.command.v1.Command.set_password:type_name -> consort.command.v1.SetPassword
+	100, // 51: consort.command.v1.Command.start_session:type_name -> consort.command.v1.StartSession
+	101, // 52: consort.command.v1.Command.expire_sessions:type_name -> consort.command.v1.ExpireSessions
+	98,  // 53: consort.command.v1.Command.invite_user:type_name -> consort.command.v1.InviteUser
+	107, // 54: consort.command.v1.Command.share_job:type_name -> consort.command.v1.ShareJob
+	108, // 55: consort.command.v1.Command.add_link:type_name -> consort.command.v1.AddLink
+	109, // 56: consort.command.v1.Command.revoke_link:type_name -> consort.command.v1.RevokeLink
+	96,  // 57: consort.command.v1.Command.record_login:type_name -> consort.command.v1.RecordLogin
+	97,  // 58: consort.command.v1.Command.expire_audit:type_name -> consort.command.v1.ExpireAudit
+	102, // 59: consort.command.v1.Command.delete_group:type_name -> consort.command.v1.DeleteGroup
+	103, // 60: consort.command.v1.Command.mark_notified:type_name -> consort.command.v1.MarkNotified
+	105, // 61: consort.command.v1.Command.set_webhook:type_name -> consort.command.v1.SetWebhook
+	106, // 62: consort.command.v1.Command.set_alerts:type_name -> consort.command.v1.SetAlerts
+	110, // 63: consort.command.v1.Command.set_closed:type_name -> consort.command.v1.SetClosed
+	111, // 64: consort.command.v1.Command.put_first:type_name -> consort.command.v1.PutFirst
 	27,  // 65: consort.command.v1.Command.migrate:type_name -> consort.command.v1.Migrate
 	24,  // 66: consort.command.v1.Command.delete_draft:type_name -> consort.command.v1.DeleteDraft
 	25,  // 67: consort.command.v1.Command.free_alias:type_name -> consort.command.v1.FreeAlias
 	26,  // 68: consort.command.v1.Command.grant_sites:type_name -> consort.command.v1.GrantSites
 	31,  // 69: consort.command.v1.Command.resolve_job:type_name -> consort.command.v1.ResolveJob
 	32,  // 70: consort.command.v1.Command.gather_rows:type_name -> consort.command.v1.GatherRows
-	113, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
-	114, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
-	115, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
-	116, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
-	117, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
-	118, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
-	50,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
-	51,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
-	90,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
-	120, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
-	123, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
-	125, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
+	116, // 71: consort.command.v1.Command.hold_sweep_files:type_name -> consort.command.v1.HoldSweepFiles
+	117, // 72: consort.command.v1.Command.save_sweep:type_name -> consort.command.v1.SaveSweep
+	118, // 73: consort.command.v1.Command.change_sweep:type_name -> consort.command.v1.ChangeSweep
+	119, // 74: consort.command.v1.Command.pass_sweep:type_name -> consort.command.v1.PassSweep
+	120, // 75: consort.command.v1.Command.reset_rows:type_name -> consort.command.v1.ResetRows
+	121, // 76: consort.command.v1.Command.start_rows:type_name -> consort.command.v1.StartRows
+	51,  // 77: consort.command.v1.Command.count_stored_use:type_name -> consort.command.v1.CountStoredUse
+	52,  // 78: consort.command.v1.Command.set_budget:type_name -> consort.command.v1.SetBudget
+	93,  // 79: consort.command.v1.Command.add_application_user:type_name -> consort.command.v1.AddApplicationUser
+	123, // 80: consort.command.v1.Command.import_jobs:type_name -> consort.command.v1.ImportJobs
+	126, // 81: consort.command.v1.Command.stage_import:type_name -> consort.command.v1.StageImport
+	128, // 82: consort.command.v1.Command.import_user:type_name -> consort.command.v1.ImportUser
 	19,  // 83: consort.command.v1.Command.remove:type_name -> consort.command.v1.Remove
-	38,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
-	39,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
+	39,  // 84: consort.command.v1.Command.save_credential:type_name -> consort.command.v1.SaveCredential
+	40,  // 85: consort.command.v1.Command.delete_credential:type_name -> consort.command.v1.DeleteCredential
 	0,   // 86: consort.command.v1.Result.code:type_name -> consort.command.v1.Result.Code
-	124, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
+	127, // 87: consort.command.v1.Result.imported:type_name -> consort.command.v1.ImportOutcome
 	12,  // 88: consort.command.v1.CreateCluster.level:type_name -> consort.command.v1.FeatureLevel
 	1,   // 89: consort.command.v1.Remove.kind:type_name -> consort.command.v1.Remove.Kind
 	21,  // 90: consort.command.v1.PublishDefinition.files:type_name -> consort.command.v1.BundleFile
@@ -12083,73 +12333,77 @@ var file_coordinator_command_command_proto_depIdxs = []int32{
 	30,  // 95: consort.command.v1.Input.gathering:type_name -> consort.command.v1.Gathering
 	29,  // 96: consort.command.v1.ResolveJob.inputs:type_name -> consort.command.v1.Input
 	29,  // 97: consort.command.v1.GatherRows.results:type_name -> consort.command.v1.Input
-	62,  // 98: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
+	63,  // 98: consort.command.v1.HoldFolder.files:type_name -> consort.command.v1.File
 	28,  // 99: consort.command.v1.Credential.secret:type_name -> consort.command.v1.Parameter
-	37,  // 100: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
+	38,  // 100: consort.command.v1.SaveCredential.credential:type_name -> consort.command.v1.Credential
 	28,  // 101: consort.command.v1.CreateJob.parameters:type_name -> consort.command.v1.Parameter
 	29,  // 102: consort.command.v1.CreateJob.inputs:type_name -> consort.command.v1.Input
 	35,  // 103: consort.command.v1.CreateJob.resources:type_name -> consort.command.v1.Resources
-	36,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
-	40,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	119, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
+	37,  // 104: consort.command.v1.CreateJob.retry:type_name -> consort.command.v1.Retry
+	41,  // 105: consort.command.v1.CreateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	122, // 106: consort.command.v1.CreateJob.row:type_name -> consort.command.v1.RowOfSweep
 	28,  // 107: consort.command.v1.UpdateJob.set_parameters:type_name -> consort.command.v1.Parameter
 	29,  // 108: consort.command.v1.UpdateJob.set_inputs:type_name -> consort.command.v1.Input
 	35,  // 109: consort.command.v1.UpdateJob.resources:type_name -> consort.command.v1.Resources
-	40,  // 110: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
-	52,  // 111: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
-	49,  // 112: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
-	54,  // 113: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
-	55,  // 114: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
-	56,  // 115: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
-	58,  // 116: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
-	59,  // 117: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
-	60,  // 118: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
-	62,  // 119: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
-	65,  // 120: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
+	41,  // 110: consort.command.v1.UpdateJob.site_choice:type_name -> consort.command.v1.SiteChoice
+	53,  // 111: consort.command.v1.GrantLeases.leases:type_name -> consort.command.v1.Lease
+	50,  // 112: consort.command.v1.GrantLeases.energy:type_name -> consort.command.v1.Energy
+	55,  // 113: consort.command.v1.Facts.usage:type_name -> consort.command.v1.Usage
+	56,  // 114: consort.command.v1.Facts.logs:type_name -> consort.command.v1.LogFile
+	57,  // 115: consort.command.v1.Facts.transfers:type_name -> consort.command.v1.Transfer
+	59,  // 116: consort.command.v1.Facts.software:type_name -> consort.command.v1.Software
+	60,  // 117: consort.command.v1.Facts.configs:type_name -> consort.command.v1.Config
+	61,  // 118: consort.command.v1.ReportAttempt.facts:type_name -> consort.command.v1.Facts
+	63,  // 119: consort.command.v1.StageManifest.files:type_name -> consort.command.v1.File
+	66,  // 120: consort.command.v1.Output.stay:type_name -> consort.command.v1.Stay
 	4,   // 121: consort.command.v1.ChangeStay.change:type_name -> consort.command.v1.ChangeStay.Change
-	62,  // 122: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
-	69,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
-	60,  // 124: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
-	57,  // 125: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
-	60,  // 126: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
-	57,  // 127: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
-	69,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	64,  // 129: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
-	109, // 130: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
-	60,  // 131: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
-	57,  // 132: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
-	69,  // 133: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
-	74,  // 134: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
-	41,  // 135: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
-	85,  // 136: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
-	85,  // 137: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
-	5,   // 138: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
-	101, // 139: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
-	5,   // 140: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
-	6,   // 141: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
-	62,  // 142: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
-	62,  // 143: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
-	62,  // 144: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
-	28,  // 145: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
-	104, // 146: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
-	127, // 147: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
-	41,  // 148: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
-	128, // 149: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
-	121, // 150: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
-	41,  // 151: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
-	55,  // 152: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
-	64,  // 153: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
-	122, // 154: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
-	62,  // 155: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
-	122, // 156: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
-	7,   // 157: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
-	126, // 158: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
-	89,  // 159: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
-	160, // [160:160] is the sub-list for method output_type
-	160, // [160:160] is the sub-list for method input_type
-	160, // [160:160] is the sub-list for extension type_name
-	160, // [160:160] is the sub-list for extension extendee
-	0,   // [0:160] is the sub-list for field type_name
+	63,  // 122: consort.command.v1.ChangeStay.files:type_name -> consort.command.v1.File
+	72,  // 123: consort.command.v1.Commit.manifest:type_name -> consort.command.v1.Manifest
+	61,  // 124: consort.command.v1.Commit.facts:type_name -> consort.command.v1.Facts
+	58,  // 125: consort.command.v1.Commit.fragment:type_name -> consort.command.v1.Fragment
+	61,  // 126: consort.command.v1.FailAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 127: consort.command.v1.FailAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 128: consort.command.v1.FailAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	70,  // 129: consort.command.v1.FailAttempt.stop:type_name -> consort.command.v1.Stop
+	36,  // 130: consort.command.v1.FailAttempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	72,  // 131: consort.command.v1.Stop.manifest:type_name -> consort.command.v1.Manifest
+	71,  // 132: consort.command.v1.Stop.checkpoint:type_name -> consort.command.v1.Checkpoint
+	65,  // 133: consort.command.v1.Manifest.outputs:type_name -> consort.command.v1.Output
+	112, // 134: consort.command.v1.Manifest.values:type_name -> consort.command.v1.Value
+	61,  // 135: consort.command.v1.CloseAttempt.facts:type_name -> consort.command.v1.Facts
+	58,  // 136: consort.command.v1.CloseAttempt.fragment:type_name -> consort.command.v1.Fragment
+	72,  // 137: consort.command.v1.CloseAttempt.incomplete:type_name -> consort.command.v1.Manifest
+	77,  // 138: consort.command.v1.PlanDowntime.downtime:type_name -> consort.command.v1.Downtime
+	42,  // 139: consort.command.v1.StartTests.jobs:type_name -> consort.command.v1.CreateJob
+	88,  // 140: consort.command.v1.SaveUser.roles:type_name -> consort.command.v1.Names
+	88,  // 141: consort.command.v1.SaveUser.groups:type_name -> consort.command.v1.Names
+	5,   // 142: consort.command.v1.SetAccess.kind:type_name -> consort.command.v1.SetAccess.Kind
+	104, // 143: consort.command.v1.MarkNotified.notices:type_name -> consort.command.v1.Notice
+	5,   // 144: consort.command.v1.SetClosed.kind:type_name -> consort.command.v1.SetAccess.Kind
+	6,   // 145: consort.command.v1.Value.type:type_name -> consort.command.v1.Value.Type
+	63,  // 146: consort.command.v1.FinishUpload.file:type_name -> consort.command.v1.File
+	63,  // 147: consort.command.v1.HoldSweepFiles.files:type_name -> consort.command.v1.File
+	63,  // 148: consort.command.v1.SaveSweep.plan:type_name -> consort.command.v1.File
+	28,  // 149: consort.command.v1.SaveSweep.secrets:type_name -> consort.command.v1.Parameter
+	107, // 150: consort.command.v1.ChangeSweep.share:type_name -> consort.command.v1.ShareJob
+	130, // 151: consort.command.v1.ResetRows.rows:type_name -> consort.command.v1.ResetRows.Row
+	42,  // 152: consort.command.v1.StartRows.jobs:type_name -> consort.command.v1.CreateJob
+	131, // 153: consort.command.v1.RowOfSweep.from:type_name -> consort.command.v1.RowOfSweep.Source
+	124, // 154: consort.command.v1.ImportJobs.jobs:type_name -> consort.command.v1.ImportedJob
+	42,  // 155: consort.command.v1.ImportedJob.request:type_name -> consort.command.v1.CreateJob
+	56,  // 156: consort.command.v1.ImportedJob.logs:type_name -> consort.command.v1.LogFile
+	65,  // 157: consort.command.v1.ImportedJob.outputs:type_name -> consort.command.v1.Output
+	125, // 158: consort.command.v1.ImportedJob.last_part:type_name -> consort.command.v1.ImportedPart
+	63,  // 159: consort.command.v1.ImportedPart.files:type_name -> consort.command.v1.File
+	125, // 160: consort.command.v1.StageImport.part:type_name -> consort.command.v1.ImportedPart
+	7,   // 161: consort.command.v1.ImportOutcome.kind:type_name -> consort.command.v1.ImportOutcome.Kind
+	129, // 162: consort.command.v1.ImportUser.former:type_name -> consort.command.v1.FormerUser
+	92,  // 163: consort.command.v1.ImportUser.token:type_name -> consort.command.v1.AddToken
+	164, // [164:164] is the sub-list for method output_type
+	164, // [164:164] is the sub-list for method input_type
+	164, // [164:164] is the sub-list for extension type_name
+	164, // [164:164] is the sub-list for extension extendee
+	0,   // [0:164] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_command_command_proto_init() }
@@ -12246,18 +12500,19 @@ func file_coordinator_command_command_proto_init() {
 		(*Command_DeleteCredential)(nil),
 	}
 	file_coordinator_command_command_proto_msgTypes[34].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[52].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[78].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[80].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[106].OneofWrappers = []any{}
-	file_coordinator_command_command_proto_msgTypes[107].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[35].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[53].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[81].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[83].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[109].OneofWrappers = []any{}
+	file_coordinator_command_command_proto_msgTypes[110].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_coordinator_command_command_proto_rawDesc), len(file_coordinator_command_command_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   121,
+			NumMessages:   124,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,13 +32,17 @@ const (
 	LevelOperations = 9
 	// LevelData adds uploads that can be resumed, credentials for archives, and results that stay at their site.
 	LevelData = 10
+	// LevelLongJobs adds checkpoints, and more memory for a job that was killed for it.
+	LevelLongJobs = 11
 
-	newestLevel = LevelData
+	newestLevel = LevelLongJobs
 )
 
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case c.usesCheckpoints(), c.usesMoreMemory():
+		return LevelLongJobs
 	case c.usesStays():
 		return LevelData
 	case c.GetBeginUpload() != nil, c.GetFinishUpload() != nil, c.GetRemoveUpload() != nil:
@@ -84,6 +88,19 @@ func (c *Command) usesPortals() bool {
 	return c.GetAddApplicationUser() != nil || len(c.GetAddToken().GetCodes()) > 0 ||
 		session.GetMethod() == LoginByPortal || session.GetOrigin() != "" || len(session.GetCodes()) > 0 ||
 		c.GetRecordLogin().GetMethod() == LoginByPortal
+}
+
+// usesCheckpoints reports whether a command is about a job that can run in parts.
+func (c *Command) usesCheckpoints() bool {
+	resources := cmp.Or(c.GetCreateJob().GetResources(), c.GetUpdateJob().GetResources())
+	return c.GetFailAttempt().GetStop() != nil || resources.GetShortestPartSeconds() > 0
+}
+
+// usesMoreMemory reports whether a command is about more memory for a job that was killed for it.
+func (c *Command) usesMoreMemory() bool {
+	chooses := func(job *CreateJob) bool { return job != nil && job.MoreMemory != nil }
+	return c.GetFailAttempt().GetRaisedMemory() != nil || c.GetUpdateJob() != nil && c.GetUpdateJob().MoreMemory != nil ||
+		chooses(c.GetCreateJob()) || slices.ContainsFunc(c.GetStartRows().GetJobs(), chooses)
 }
 
 // usesSums reports whether a command is about the sums of use, budgets or energy.

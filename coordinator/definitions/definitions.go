@@ -134,6 +134,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	if d.Level() >= definition.LevelData {
 		needed = max(needed, command.LevelData)
 	}
+	if d.Level() >= definition.LevelCheckpoints {
+		needed = max(needed, command.LevelLongJobs)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

@@ -287,6 +287,11 @@ func (s *Service) check(
 			Name: setting.RunLimitField, Why: "the job gets a run limit of " + greatest.Text() + ", the most that the code allows",
 		})
 	}
+	if orZero(r.MoreMemory) && needs.MemoryBytes >= int64(d.Limits.Memory.Max) {
+		out.doubts = append(out.doubts, definition.Problem{
+			Name: setting.MoreMemoryField, Why: "has no effect: the job starts with the most memory that the code allows",
+		})
+	}
 	for v := range values.All() {
 		if !v.Default {
 			out.parameters = append(
@@ -363,6 +368,7 @@ func resources(d *definition.Definition, r definition.Resources, values definiti
 	all := &command.Resources{
 		Nodes: int32(r.Nodes), Tasks: int32(r.Tasks), Cores: int32(r.Cores), Gpus: int32(r.GPUs),
 		MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
+		ShortestPartSeconds: int64(d.ShortestPart().Seconds()),
 	}
 	all.Features = shape.Features(d, values, all)
 	return all

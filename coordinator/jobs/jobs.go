@@ -33,6 +33,7 @@ var (
 // State is the store to read from.
 type State interface {
 	View(func(*state.View) error) error
+	Active(id string) *state.ActiveJob
 	Level() uint32 // the feature level of the cluster
 }
 
@@ -60,6 +61,7 @@ type Config struct {
 	Files       Files
 	Resumable   *resumable.Service
 	Live        *attempts.LiveLogs
+	Progress    *attempts.Progress
 	Definitions *definitions.Service
 	Guard       *auth.Guard
 	Notices     Notices
@@ -87,6 +89,7 @@ type Service struct {
 	updates jobLocks
 	members memberCache
 	shared  sharedReads
+	polled  polledJobs
 	runs    runStats
 
 	checkedFiles checkedFiles

@@ -22,6 +22,9 @@ func (j *Job) Notes() []string {
 		notes = j.Attempt.GetFacts().GetNotes()
 	}
 	notes = slices.Concat(j.Attempt.TestNotes(), notes, j.Results.GetValueNotes())
+	if change := j.Spec.MemoryChange(j.GetRaisedMemory()); change != "" {
+		notes = append(notes, change)
+	}
 	if names := j.Spec.GetIgnoredFields(); names != "" {
 		notes = append(notes, "these fields were ignored, because the code does not declare them: "+names)
 	}

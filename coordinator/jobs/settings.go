@@ -53,6 +53,9 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 	if priority := orZero(v.Priority); priority < -state.MaxPriority || priority > state.MaxPriority {
 		add(setting.PriorityField, "must be a whole number from %d to %d", -state.MaxPriority, state.MaxPriority)
 	}
+	if v.MoreMemory != nil && s.cfg.State.Level() < command.LevelLongJobs {
+		add(setting.MoreMemoryField, "needs feature level %d; see consort cluster upgrade", command.LevelLongJobs)
+	}
 	checkSites(setting.SiteField, v.Sites)
 	checkSites(setting.AvoidSiteField, v.AvoidSites)
 	return problems
@@ -69,7 +72,7 @@ func (s *Service) NotifyProblem(p auth.Principal, notify string) string {
 // setSettings puts settings into the command that creates a job.
 func setSettings(body *command.CreateJob, v setting.Values) {
 	body.Label, body.Notify, body.Priority = orZero(v.Label), orZero(v.Notify), orZero(v.Priority)
-	body.SiteChoice = siteChoice(v, nil)
+	body.SiteChoice, body.MoreMemory = siteChoice(v, nil), v.MoreMemory
 	if v.RunLimit != nil {
 		body.RunLimitSeconds = *v.RunLimit
 	}
@@ -81,7 +84,7 @@ func setSettings(body *command.CreateJob, v setting.Values) {
 // changeSettings puts settings into the command that changes the job j.
 func changeSettings(body *command.UpdateJob, v setting.Values, j *Job) {
 	body.Label, body.RunLimitSeconds, body.Notify, body.Priority = v.Label, v.RunLimit, v.Notify, v.Priority
-	body.SiteChoice = siteChoice(v, j.Spec.SiteChoice)
+	body.SiteChoice, body.MoreMemory = siteChoice(v, j.Spec.SiteChoice), v.MoreMemory
 	if v.Destroy != nil {
 		body.DestructionUs = new(v.Destroy.UnixMicro())
 	}
@@ -91,6 +94,7 @@ func changeSettings(body *command.UpdateJob, v setting.Values, j *Job) {
 func (j *Job) showSettings(view *userapi.Job) {
 	view.Label, view.RunLimitSeconds, view.Notify, view.Priority = j.Label, j.RunLimitSeconds, j.Notify, j.Priority
 	view.Sites, view.AvoidSites = j.Spec.SiteChoice.GetWanted(), j.Spec.SiteChoice.GetAvoided()
+	view.MoreMemory = j.Spec.MoreMemory
 	if j.DestructionUs != 0 {
 		view.Destruction = time.UnixMicro(j.DestructionUs).UTC()
 	}

@@ -111,12 +111,13 @@ func readUse(v *state.View, completed []*state.Job) ([]usedJob, error) {
 		}
 		measured := a.Facts.GetUsage()
 		job := usedJob{
-			asked: shape.Resources(spec.Resources), runLimit: j.RunLimitSeconds,
+			asked: shape.Resources(spec.ResourcesWith(a.RaisedMemory)), runLimit: j.RunLimitSeconds,
 			memory: measured.GetMaxRssBytes(), seconds: measured.GetWallSeconds(),
 		}
 		if job.seconds > 0 {
 			job.cores = measured.GetCpuSeconds() / job.seconds
 		}
+		job.seconds += float64(a.EarlierPartsMs) / 1000
 		used = append(used, job)
 	}
 	return used, nil

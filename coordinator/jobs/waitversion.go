@@ -1,23 +1,32 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"consort/coordinator/auth"
+	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/progress"
 	"consort/shared/uws"
 )
 
-// WaitForVersion returns when a job has another version than this one, or after timeout (at most MaxWait). With the
-// version 0, it waits until the job has ended or is HELD. It fails like Wait.
+// Progress returns what the code of a job reports while it runs. The caller has checked the right to read the job.
+func (s *Service) Progress(j *state.Job) progress.Report { return s.cfg.Progress.Of(j) }
+
+// WaitForVersion returns when a job has another version than this one or new progress, or after timeout (at most
+// MaxWait). With the version 0, it waits until the job has ended or is HELD. It fails like Wait.
 func (s *Service) WaitForVersion(
 	ctx context.Context, p auth.Principal, id string, version uint64, timeout time.Duration,
 ) error {
+	var first *progress.Report
 	return s.WaitUntil(ctx, p, id, timeout, func() (bool, error) {
 		j, err := s.Head(ctx, p, "", id)
 		if version != 0 {
-			return j.GetVersion() != version, err
+			report := s.Progress(j)
+			first = cmp.Or(first, &report)
+			return j.GetVersion() != version || !first.Equal(report), err
 		}
 		return uws.Phase(j.GetPhase()).Settled(), err
 	})

@@ -193,6 +193,10 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 			Outcome: outcomeOf(a.State), Signal: reported.GetSignal(), Image: reported.GetImage(),
 			MaxRSSBytes: reported.GetUsage().GetMaxRssBytes(), Cores: int32(shape.Resources(j.Spec.Resources).TotalCores()),
 		}
+		if j.RaisedMemory != nil { // the documents of other jobs stay as they were released
+			attempt.MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
+			attempt.MemoryChange = j.Spec.MemoryChange(a.RaisedMemory)
+		}
 		for _, program := range reported.GetSoftware() {
 			attempt.Software = append(attempt.Software, prov.Dependency{Name: program.Name, Version: program.Version})
 		}
@@ -201,6 +205,10 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 		}
 		if reported.GetUsage() != nil {
 			attempt.CPUSeconds, attempt.WallSeconds = &reported.Usage.CpuSeconds, &reported.Usage.WallSeconds
+		}
+		attempt.Continues = a.Continues
+		if c := a.Checkpoint; c != nil {
+			attempt.Checkpoint = &prov.Checkpoint{SHA256: c.Sha256, Size: c.Size, Files: c.Files}
 		}
 		if a.Class != "" {
 			attempt.Error = &prov.Failure{Class: a.Class, Message: a.Message}
@@ -220,7 +228,7 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 // outcomeOf returns the state of an attempt that has ended, and "" before.
 func outcomeOf(state string) string {
 	switch state {
-	case "committed", "failed", "lost", "cancelled":
+	case "committed", "failed", "lost", "cancelled", "stopped":
 		return state
 	}
 	return ""

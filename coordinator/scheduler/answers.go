@@ -55,6 +55,11 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 	return answers, advise(j, s.credentialsOf(j.Owner), sites, answers)
 }
 
+// MostMemory is shape.Needs.MostMemory for the sites that are online.
+func (s *Scheduler) MostMemory(needs *shape.Needs, wanted int64, features []string) int64 {
+	return s.withCredentials(needs).MostMemory(s.OnlineSites(), wanted, features)
+}
+
 // addKeptRoom adds until when sites keep room for other jobs.
 func (s *Scheduler) addKeptRoom(job string, answers []Answer) {
 	q := queueQuestion{Job: job}
@@ -115,7 +120,7 @@ func (a *Answer) roomText() string {
 
 // advise returns which changes of a job make more sites accept it. Each change is tried with the rules of the sites.
 func advise(j *jobs.Job, credentials []*command.Credential, sites []shape.Site, answers []Answer) (advice []string) {
-	asked, accepted := shape.Resources(j.Spec.Resources), 0
+	asked, accepted := shape.Resources(j.Spec.ResourcesWith(j.RaisedMemory)), 0
 	affected := map[shape.Change][]shape.Site{}
 	for i := range answers {
 		if answers[i].Refusal == nil {

@@ -97,7 +97,7 @@ func (c Change) Needs(j *state.Job, spec *state.Spec) *Needs {
 		Owner: j.Owner, Definition: j.Definition, DefinitionVersion: j.DefinitionVersion, Digest: j.Digest,
 		RunLimitSeconds: j.RunLimitSeconds, FailedSites: j.FailedSites,
 	}, &state.Spec{Inputs: spec.Inputs, SiteChoice: spec.SiteChoice, Resources: new(command.Resources)}
-	proto.Merge(changed.Resources, spec.Resources)
+	proto.Merge(changed.Resources, spec.ResourcesWith(j.RaisedMemory))
 
 	r := changed.Resources
 	switch c.Field {

@@ -18,7 +18,7 @@ import (
 
 // Needs is all that a job needs from a site. Jobs share the memory of equal parts.
 type Needs struct {
-	RunLimit int64 // seconds; 0: none
+	RunLimit int64 // seconds that the job has left; 0: no limit
 
 	Wanted  []string // names or tags: only sites with one of these may run the job; empty: all may
 	Avoided []string // names or tags of sites that must not run it
@@ -40,6 +40,7 @@ type Code struct{ Definition, Version, Digest string }
 type resources struct {
 	siteapi.Demand
 	scratchBytes int64
+	shortestPart int64  // seconds; 0: the job has no checkpoints
 	features     string // siteapi.Feature… and requirements of Features, each with a line break at its end
 	software     string // names of all software of the code, if there are several; see joinLines
 }
@@ -59,9 +60,10 @@ func Of(v *state.View, job string) (*Needs, error) {
 
 // From returns what a job with this record needs. The job need not exist yet.
 func From(j *state.Job, spec *state.Spec) *Needs {
-	r := Resources(spec.Resources)
+	asked := spec.ResourcesWith(j.RaisedMemory)
+	r := Resources(asked)
 	return &Needs{
-		RunLimit: j.RunLimitSeconds,
+		RunLimit: j.RunLimitLeft(),
 		Wanted:   spec.SiteChoice.GetWanted(),
 		Avoided:  spec.SiteChoice.GetAvoided(),
 		Failed:   j.FailedSites,
@@ -69,7 +71,8 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
 		resources: unique.Make(resources{
-			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(spec.Resources.GetFeatures()),
+			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
+			shortestPart: asked.GetShortestPartSeconds(),
 		}),
 	}
 }

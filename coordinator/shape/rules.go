@@ -137,7 +137,7 @@ func hostKey(scheme, host string) string { return scheme + "://" + host }
 func (r *Rules) Shape(n *Needs) Shape {
 	s := n.exact()
 	if !r.allLimits {
-		s.runLimit = r.limitClass(n.RunLimit)
+		s.runLimit = r.limitClass(s.runLimit)
 	}
 	if !r.allOwners && !r.owners[s.owner] && s.owner != siteapi.TestOwner {
 		s.owner = ""

@@ -15,7 +15,7 @@ import (
 type Shape struct {
 	code      unique.Handle[Code]
 	resources unique.Handle[resources]
-	runLimit  int64  // seconds, rounded up to a limit of some site; 0: more than all limits
+	runLimit  int64  // seconds that a site must allow, rounded up to a limit of some site; 0: more than all limits
 	owner     string // empty if no rule names the owner
 	urls      string // for each input by URL, the patterns that match it, with tabs between them; see joinLines
 	wanted    string // see joinLines
@@ -109,8 +109,9 @@ func (n *Needs) MayContinue(p *siteapi.PollRequest) bool {
 // exact returns the shape of the job with its exact run limit and owner, and without its inputs by URL.
 func (n *Needs) exact() Shape {
 	return Shape{
-		code: n.code, resources: n.resources, runLimit: n.RunLimit, owner: n.owner.Value(),
-		wanted: joinLines(n.Wanted), avoided: joinLines(n.Avoided), credentials: n.credentials, home: n.Home,
+		code: n.code, resources: n.resources, owner: n.owner.Value(),
+		runLimit: definition.LeastWallTime(n.RunLimit, n.resources.Value().shortestPart),
+		wanted:   joinLines(n.Wanted), avoided: joinLines(n.Avoided), credentials: n.credentials, home: n.Home,
 	}
 }
 
@@ -152,8 +153,8 @@ func (s *Shape) check(site *Site) Reason {
 		return *r
 	}
 	r := needs.checkTotal(p.Total)
-	if d := site.Downtime; r.Rule == "" && d != nil && (s.runLimit == 0 || s.runLimit > d.Left) {
-		return d.reason(s.runLimit)
+	if d := site.Downtime; r.Rule == "" && d != nil && (s.runLimit == 0 || s.runLimit+needs.shortestPart > d.Left) {
+		return d.reason(s.runLimit) // a part also needs the time to upload its checkpoint
 	}
 	return r
 }

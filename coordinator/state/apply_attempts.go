@@ -23,6 +23,7 @@ const (
 	AttemptLost      = "lost"
 	AttemptCancelled = "cancelled"
 	AttemptReturned  = "returned" // its code never started
+	AttemptStopped   = "stopped"  // a part of a job with checkpoints
 )
 
 // progressOf orders the open states. An attempt never goes back, but running and suspended may alternate.
@@ -193,6 +194,7 @@ func (t *tx) commit(c *command.Commit) *command.Result {
 	if !hasStays(c.Manifest.GetOutputs()) { // the only copy belongs to one job
 		after.Request = t.requestDigestOf(after, a.Facts)
 	}
+	t.shareMemoryWithSweep(after)
 	t.endAttempt(after, a, AttemptCommitted)
 	t.saveJob(before, after)
 	return jobResult(after)
@@ -203,6 +205,8 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	ended, find := AttemptFailed, t.findOrResumeAttempt
 	if definition.Class(c.Class) == definition.ClassLost {
 		ended, find = AttemptLost, t.findAttempt
+	} else if c.Stop != nil {
+		ended = AttemptStopped
 	}
 	j, a, refusal := find(c.Job, c.Epoch, c.Site)
 	if refusal != nil {
@@ -220,6 +224,9 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	if c.RetryAfterSeconds < 0 {
 		return refuseJob(j, command.Result_INVALID, "the delay before a retry is negative")
 	}
+	if refusal := t.checkStop(j, a, c.Stop); refusal != nil {
+		return refusal
+	}
 	if c.Incomplete != nil {
 		if refusal := t.checkManifest(j, a, c.Incomplete); refusal != nil {
 			return refusal
@@ -231,6 +238,8 @@ func (t *tx) failAttempt(c *command.FailAttempt) *command.Result {
 	a.Class, a.Message, a.MayResume = command.Clip(c.Class, maxReason), command.Clip(c.Message, maxReason), c.MayResume
 	if a.Cancelling || isFinal(j) {
 		ended = AttemptCancelled
+	} else if ended == AttemptStopped {
+		t.stopPart(after, a, c.Stop.Checkpoint)
 	} else {
 		t.retryHoldOrEnd(after, c)
 	}
@@ -257,6 +266,8 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	case class == definition.ClassRunLimit:
 		t.endJob(j, uws.Aborted, message)
 		j.OverRunLimit = true
+	case c.RaisedMemory != nil:
+		t.retryWithMoreMemory(j, c.RaisedMemory, message)
 	case AllowsRetry(retry, class, j.FailedAttempts):
 		if class != definition.ClassPreempted && class != definition.ClassLost {
 			j.FailedAttempts++

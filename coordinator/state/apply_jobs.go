@@ -38,7 +38,8 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		return refusal
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
-		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion, IgnoredFields: c.IgnoredFields}
+		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion, IgnoredFields: c.IgnoredFields,
+		MoreMemory: c.MoreMemory}
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}
@@ -89,6 +90,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		}
 		t.indexInputs(j, spec)
 	case c.Run:
+		t.takeMemoryOfSweep(j, sweep)
 		t.queueJob(j)
 		t.indexInputs(j, spec)
 		t.awaitInputs(j, spec)
@@ -268,7 +270,8 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 		return refuseNoJob(c.Id)
 	}
 	isDraft := phase(j) == uws.Pending
-	changesSpec := len(c.SetParameters)+len(c.SetInputs)+len(c.Unset) > 0 || c.Resources != nil || c.SiteChoice != nil
+	changesSpec := len(c.SetParameters)+len(c.SetInputs)+len(c.Unset) > 0 || c.Resources != nil || c.SiteChoice != nil ||
+		c.MoreMemory != nil
 	changesRun := c.RunLimitSeconds != nil || c.Notify != nil || c.Priority != nil
 	switch {
 	case isArchived(j), changesSpec && !isDraft, changesRun && isFinal(j):
@@ -357,6 +360,9 @@ func (t *tx) updateSpec(j *Job, c *command.UpdateJob) *command.Result {
 	if c.SiteChoice != nil {
 		spec.SiteChoice = c.SiteChoice
 	}
+	if c.MoreMemory != nil {
+		spec.MoreMemory = c.MoreMemory
+	}
 
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
@@ -409,6 +415,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	adopt(after)
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
+	after.FruitlessParts = 0
 	t.awaitInputs(after, t.spec(j.Id))
 	if refusal := t.checkUsage(before, after, 0); refusal != nil {
 		return refusal
@@ -456,6 +463,7 @@ func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, command.Clip(reason, maxReason), 0
 	j.Waiting = false
 	t.keepResults(j)
+	t.dropCheckpoint(j)
 	if !j.HasSecrets {
 		return
 	}

@@ -84,7 +84,8 @@ func (t *tx) openAttempt(j *Job, l *command.Lease, c *command.GrantLeases, s *Si
 	before, after := j, proto.CloneOf(j)
 	after.Epoch, after.AttemptOpen, after.Site, after.Reason, after.NotBeforeUs = l.Epoch, true, c.Site, "", 0
 	a := &Attempt{Job: j.Id, Epoch: l.Epoch, Site: c.Site, WorkFolderId: c.WorkFolderId, State: AttemptLeased,
-		QueuedUs: j.QueuedUs, LeasedUs: t.now, Energy: c.Energy, TestOutcome: s.testWarning(j)}
+		QueuedUs: j.QueuedUs, LeasedUs: t.now, Energy: c.Energy, TestOutcome: s.testWarning(j), RaisedMemory: j.RaisedMemory}
+	beginPart(j, a)
 
 	const keys = 200 // bytes
 	if t.size+proto.Size(after)+proto.Size(a)+keys > maxBytes {

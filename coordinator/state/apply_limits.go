@@ -24,19 +24,19 @@ func isActive(j *Job) bool {
 		j.Owner == "" && phase(j) == uws.Pending
 }
 
-// StoredBytes returns the size of a job's input and result files. Other jobs can have the same inputs. Those of
+// StoredBytes returns the size of a job's inputs, results and checkpoint. Other jobs can have the same inputs. Those of
 // imported jobs do not count.
 func StoredBytes(j *Job) int64 {
 	if !isListed(j) || j.IsAsImported() {
 		return 0
 	}
-	return j.InputBytes + j.ResultBytes
+	return j.InputBytes + j.ResultBytes + j.Checkpoint.GetSize()
 }
 
 // ownBytes returns the bytes that count for a job itself. Shared inputs count for its owner; see countInputs.
 func ownBytes(j *Job) int64 {
 	if isListed(j) && j.InputsShared {
-		return j.ResultBytes
+		return j.ResultBytes + j.Checkpoint.GetSize()
 	}
 	return StoredBytes(j)
 }

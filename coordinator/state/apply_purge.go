@@ -10,7 +10,7 @@ import (
 
 // purge removes data that is not needed any more, a limited number of keys at a time:
 //
-//   - the staged manifests of attempts without results
+//   - the staged manifests of attempts without results, except the checkpoint from which the job continues
 //   - of an archived job also the references to its files
 //   - of a deleted job everything except a small Job record; if other jobs use its results, also what their provenance
 //     needs
@@ -52,7 +52,7 @@ func (t *tx) purgeAttempts(j *Job, limit int) bool {
 	before, after := j, proto.CloneOf(j)
 	for after.PurgedEpoch < last {
 		epoch := after.PurgedEpoch + 1
-		if epoch != j.ResultsEpoch {
+		if epoch != j.ResultsEpoch && epoch != j.Checkpoint.GetEpoch() {
 			done := t.purgeParts(j, newKey(tagPart).attempt(j.Id, epoch), false, limit) &&
 				t.purgePrefix(newKey(tagPartHash).attempt(j.Id, epoch), limit) &&
 				t.purgeReferences(jobHolder(j.Id, epoch), nil, limit)

@@ -176,6 +176,9 @@ func (t *tx) savePlan(c *command.SaveSweep) *command.Result {
 		s.CreatedUs = t.now
 	}
 	t.dropSweepNotice(s)
+	if s.Digest != c.Digest { // another version of the code has other needs and limits
+		s.RaisedMemory = nil
+	}
 	s.Generation, s.Plan, s.Rows, s.Varies = c.Generation, c.Plan, c.Rows, c.Varies
 	s.Definition, s.DefinitionVersion, s.Digest = c.Definition, c.Version, c.Digest
 	s.Sources, s.Notify, s.RetentionSeconds = uniqueNames(slices.Clone(c.Sources)), c.Notify, c.RetentionSeconds
@@ -397,6 +400,7 @@ func (t *tx) passJob(s *Sweep, j *Job) {
 	if s.Aborting && !isFinal(j) {
 		j = t.abort(j, "its sweep was aborted", false)
 	}
+	j = t.passMemory(s, j)
 	if s.Pass.Keep && !isArchived(j) && j.DestructionUs != 0 {
 		after := proto.CloneOf(j)
 		if chooseDestruction(after, s.GetDestructionUs()); after.DestructionUs == 0 || after.DestructionUs > j.DestructionUs {

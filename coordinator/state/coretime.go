@@ -106,7 +106,8 @@ func fairGroup(owner string, u *User, group func(name string) *Group) (name stri
 // ShareOrDefault returns the share of a group; of one without a record, too.
 func (g *Group) ShareOrDefault() int { return max(1, int(g.GetShare())) }
 
-// RunSeconds returns for how long the code of a job ran in its last attempt, and the core time of all attempts.
+// RunSeconds returns for how long the code of a job ran in its last attempt with the parts before it, and the core time
+// of all attempts.
 func (v *View) RunSeconds(j *Job) (last, ofCores float64, err error) {
 	if j.Epoch == 0 {
 		return 0, 0, nil
@@ -125,6 +126,7 @@ func (v *View) RunSeconds(j *Job) (last, ofCores float64, err error) {
 			last = float64(a.CoreSeconds) / cores
 		}
 		ofCores += last * cores
+		last += float64(a.EarlierPartsMs) / 1000
 	}
 	return last, ofCores, nil
 }

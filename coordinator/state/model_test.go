@@ -25,6 +25,7 @@ type model struct {
 	drained  bool     // the site obs
 	closed   bool     // the definition
 	chains   bool     // the cluster has the level for jobs that wait
+	longJobs bool     // and that for checkpoints and more memory
 	unleased []string // jobs that the last GrantLeases could not lease
 }
 
@@ -46,6 +47,9 @@ type modelJob struct {
 	placeUs   int64 // its place in the queue, as compare saw it first
 	priority  int32
 	first     bool
+
+	hasCheckpoint bool // all checkpoints of a job have the same content
+	fruitless     int
 
 	version uint64 // as compare saw it last
 }
@@ -122,7 +126,7 @@ func (m *model) apply(body proto.Message) command.Result_Code {
 				return command.Result_CLOSED
 			}
 			if j.phase != "QUEUED" {
-				j.phase, j.failures, j.wasQueued = "QUEUED", 0, true
+				j.phase, j.failures, j.fruitless, j.wasQueued = "QUEUED", 0, 0, true
 			}
 			return ok
 		})
@@ -424,12 +428,15 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 	} else {
 		j.resume(a)
 	}
+	if c.Stop != nil {
+		ended = "stopped"
+	}
 	switch {
 	case a.closed && (a.state == ended || a.cancelling):
 		return ok
 	case a.closed:
 		return staleEpoch
-	case partial && !a.staged:
+	case (partial || c.Stop.GetCheckpoint() != nil) && !a.staged:
 		return incomplete
 	}
 	a.closed, a.state, a.silent = true, ended, c.MayResume
@@ -437,9 +444,11 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 	switch {
 	case a.cancelling:
 		a.state = "cancelled"
+	case c.Stop != nil:
+		j.stop(c.Stop.Checkpoint != nil)
 	case class == "run-limit":
 		j.phase = "ABORTED"
-	case class == "preempted":
+	case class == "preempted", c.RaisedMemory != nil:
 		j.phase = "QUEUED"
 	case class == "transfer" && j.failures < 1:
 		j.failures++
@@ -450,6 +459,15 @@ func (j *modelJob) fail(a *modelAttempt, c *command.FailAttempt) command.Result_
 		j.phase = "ERROR"
 	}
 	return ok
+}
+
+func (j *modelJob) stop(saved bool) {
+	if j.fruitless++; saved && !j.hasCheckpoint {
+		j.hasCheckpoint, j.fruitless, j.failures = true, 0, 0
+	}
+	if j.phase = "QUEUED"; j.fruitless >= 3 {
+		j.phase = "HELD"
+	}
 }
 
 // agrees reports whether a result is that of the model. After the purge of a deleted job, a repeated command may look
@@ -483,7 +501,7 @@ func TestModel(t *testing.T) {
 		upgradeAt := n - rapid.IntRange(0, n).Draw(rt, "commands after the upgrade")
 		for i := range n {
 			if i == upgradeAt {
-				nodes.level = command.KnownLevel
+				nodes.level, m.longJobs = command.KnownLevel, true
 				entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
 			}
 			if rapid.Bool().Draw(rt, "about nodes") {

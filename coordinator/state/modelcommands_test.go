@@ -94,10 +94,22 @@ func drawCommand(t *rapid.T, m *model) proto.Message {
 		return &command.Commit{Job: id, Epoch: epoch, Site: site, Manifest: staged(n), Facts: drawFacts(t),
 			Fragment: &command.Fragment{Number: uint64(n)}}
 	case "fail":
+		if m.longJobs && rapid.Bool().Draw(t, "stopped") {
+			stop := &command.Stop{Manifest: drawManifest(t, n)}
+			if stop.Manifest != nil {
+				stop.Checkpoint = &command.Checkpoint{Epoch: epoch, Sha256: sha("checkpoint"), Size: 2, Files: 2}
+			}
+			return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Facts: drawFacts(t), Stop: stop}
+		}
 		class := rapid.SampledFrom([]string{"user", "transfer", "preempted", "quota", "run-limit", "lost", "lost"}).Draw(t,
 			"class")
+		var raised *command.RaisedMemory
+		if m.longJobs && class == "user" && rapid.Bool().Draw(t, "killed for memory") {
+			raised = &command.RaisedMemory{Bytes: 1 << 30}
+		}
 		return &command.FailAttempt{Job: id, Epoch: epoch, Site: site, Class: class, Facts: drawFacts(t),
-			Incomplete: drawManifest(t, n), MayResume: class == "lost" && rapid.Bool().Draw(t, "silent")}
+			RaisedMemory: raised,
+			Incomplete:   drawManifest(t, n), MayResume: class == "lost" && rapid.Bool().Draw(t, "silent")}
 	case "return":
 		return &command.ReturnLease{Job: id, Epoch: epoch, Site: site, Reason: "nothing ran",
 			Hold: rapid.Bool().Draw(t, "hold")}

@@ -457,7 +457,7 @@ type Job struct {
 	MaxRetentionSeconds int64                  `protobuf:"varint,24,opt,name=max_retention_seconds,json=maxRetentionSeconds,proto3" json:"max_retention_seconds,omitempty"`
 	FailedAttempts      int32                  `protobuf:"varint,25,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"` // that count against retry.max
 	PurgedEpoch         uint64                 `protobuf:"varint,28,opt,name=purged_epoch,json=purgedEpoch,proto3" json:"purged_epoch,omitempty"`          // the staged manifests up to this attempt are removed,
-	// except that of results_epoch
+	// except those of results_epoch and checkpoint
 	HasSecrets bool   `protobuf:"varint,29,opt,name=has_secrets,json=hasSecrets,proto3" json:"has_secrets,omitempty"` // the job has references to files of secret parameters, until it ends
 	Request    []byte `protobuf:"bytes,30,opt,name=request,proto3" json:"request,omitempty"`                          // RequestDigest, set when the job completes; empty if the results cannot be reused
 	ReusedFrom string `protobuf:"bytes,31,opt,name=reused_from,json=reusedFrom,proto3" json:"reused_from,omitempty"`  // the job whose results were copied. Such a job has no attempt: epoch is 0,
@@ -493,8 +493,14 @@ type Job struct {
 	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
 	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
 	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 8
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// These are from level 11, for a job with checkpoints.
+	Checkpoint     *command.Checkpoint   `protobuf:"bytes,400,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // from which the next attempt continues; absent when the job has ended
+	StoppedParts   int32                 `protobuf:"varint,401,opt,name=stopped_parts,json=stoppedParts,proto3" json:"stopped_parts,omitempty"`
+	StoppedPartsMs int64                 `protobuf:"varint,402,opt,name=stopped_parts_ms,json=stoppedPartsMs,proto3" json:"stopped_parts_ms,omitempty"` // for how long their code ran
+	FruitlessParts int32                 `protobuf:"varint,403,opt,name=fruitless_parts,json=fruitlessParts,proto3" json:"fruitless_parts,omitempty"`   // in a row that left no new checkpoint
+	RaisedMemory   *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`          // for its next attempts; from level 11
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
@@ -940,6 +946,41 @@ func (x *Job) GetFormer() *Former {
 	return nil
 }
 
+func (x *Job) GetCheckpoint() *command.Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *Job) GetStoppedParts() int32 {
+	if x != nil {
+		return x.StoppedParts
+	}
+	return 0
+}
+
+func (x *Job) GetStoppedPartsMs() int64 {
+	if x != nil {
+		return x.StoppedPartsMs
+	}
+	return 0
+}
+
+func (x *Job) GetFruitlessParts() int32 {
+	if x != nil {
+		return x.FruitlessParts
+	}
+	return 0
+}
+
+func (x *Job) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
+}
+
 // Former is what a job was in the system from which it was imported.
 type Former struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1257,6 +1298,7 @@ type Spec struct {
 	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
 	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
 	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
+	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1353,6 +1395,13 @@ func (x *Spec) GetIgnoredFields() string {
 		return x.IgnoredFields
 	}
 	return ""
+}
+
+func (x *Spec) GetMoreMemory() bool {
+	if x != nil && x.MoreMemory != nil {
+		return *x.MoreMemory
+	}
+	return false
 }
 
 func (x *Spec) GetFormerLogs() []*command.LogFile {
@@ -1475,25 +1524,30 @@ type Attempt struct {
 	Site         string                 `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
 	WorkFolderId string                 `protobuf:"bytes,4,opt,name=work_folder_id,json=workFolderId,proto3" json:"work_folder_id,omitempty"` // of the site, at the time of the lease
 	State        string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                     // open: leased staging submitted running suspended uploading
-	// ended: committed failed lost cancelled returned
-	Cancelling    bool            `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
-	LeasedUs      int64           `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
-	RunningUs     int64           `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
-	ClosedUs      int64           `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
-	Facts         *command.Facts  `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
-	Class         string          `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
-	Message       string          `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
-	Parts         int32           `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                // of the manifest, staged so far
-	Fragment      uint64          `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                          // number of the site's fragment, 0 if there is none
-	MayResume     bool            `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`       // lost because its site did not report
-	QueuedUs      int64           `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`          // since when the job was in the queue
-	ClockUs       int64           `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`             // cluster time minus the site's time, as far as the site's reports show it
-	CoreSeconds   int64           `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"` // that were counted for the owner so far; see Usage
-	Counted       *CountedUse     `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                            // these from level 9
-	Energy        *command.Energy `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                              // of the site, at the time of the lease
-	TestOutcome   string          `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"` // failed or differs, if the code's test had that outcome there at the lease
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// ended: committed failed lost cancelled returned stopped
+	Cancelling     bool                  `protobuf:"varint,6,opt,name=cancelling,proto3" json:"cancelling,omitempty"`
+	LeasedUs       int64                 `protobuf:"varint,7,opt,name=leased_us,json=leasedUs,proto3" json:"leased_us,omitempty"` // cluster time, as all times without another comment
+	RunningUs      int64                 `protobuf:"varint,8,opt,name=running_us,json=runningUs,proto3" json:"running_us,omitempty"`
+	ClosedUs       int64                 `protobuf:"varint,9,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
+	Facts          *command.Facts        `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`
+	Class          string                `protobuf:"bytes,12,opt,name=class,proto3" json:"class,omitempty"`
+	Message        string                `protobuf:"bytes,13,opt,name=message,proto3" json:"message,omitempty"`
+	Parts          int32                 `protobuf:"varint,14,opt,name=parts,proto3" json:"parts,omitempty"`                                            // of the manifest, staged so far
+	Fragment       uint64                `protobuf:"varint,15,opt,name=fragment,proto3" json:"fragment,omitempty"`                                      // number of the site's fragment, 0 if there is none
+	MayResume      bool                  `protobuf:"varint,16,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`                   // lost because its site did not report
+	QueuedUs       int64                 `protobuf:"varint,17,opt,name=queued_us,json=queuedUs,proto3" json:"queued_us,omitempty"`                      // since when the job was in the queue
+	ClockUs        int64                 `protobuf:"varint,18,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"`                         // cluster time minus the site's time, as far as the site's reports show it
+	CoreSeconds    int64                 `protobuf:"varint,19,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // that were counted for the owner so far; see Usage
+	Part           int32                 `protobuf:"varint,400,opt,name=part,proto3" json:"part,omitempty"`                                             // from 1; 0 until an attempt of the job is stopped. These are from level 11
+	Continues      uint64                `protobuf:"varint,401,opt,name=continues,proto3" json:"continues,omitempty"`                                   // the attempt whose checkpoint it got
+	EarlierPartsMs int64                 `protobuf:"varint,402,opt,name=earlier_parts_ms,json=earlierPartsMs,proto3" json:"earlier_parts_ms,omitempty"` // of the run limit that were over when it began
+	Checkpoint     *command.Checkpoint   `protobuf:"bytes,403,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                  // that it has left, if that was new
+	RaisedMemory   *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`          // of the job, at the time of the lease
+	Counted        *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                                        // these from level 9
+	Energy         *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                          // of the site, at the time of the lease
+	TestOutcome    string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`             // failed or differs, if the code's test had that outcome there at the lease
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Attempt) Reset() {
@@ -1650,6 +1704,41 @@ func (x *Attempt) GetCoreSeconds() int64 {
 		return x.CoreSeconds
 	}
 	return 0
+}
+
+func (x *Attempt) GetPart() int32 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
+func (x *Attempt) GetContinues() uint64 {
+	if x != nil {
+		return x.Continues
+	}
+	return 0
+}
+
+func (x *Attempt) GetEarlierPartsMs() int64 {
+	if x != nil {
+		return x.EarlierPartsMs
+	}
+	return 0
+}
+
+func (x *Attempt) GetCheckpoint() *command.Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *Attempt) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
 }
 
 func (x *Attempt) GetCounted() *CountedUse {
@@ -4681,7 +4770,8 @@ type Sweep struct {
 	ExpiresUs         int64                  `protobuf:"varint,33,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // when its files and secrets are released; 0: never, or it has work
 	Expired           bool                   `protobuf:"varint,34,opt,name=expired,proto3" json:"expired,omitempty"`
 	Notify            string                 `protobuf:"bytes,35,opt,name=notify,proto3" json:"notify,omitempty"`
-	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"` // when its notice was put into the queue
+	NoticeUs          int64                  `protobuf:"varint,36,opt,name=notice_us,json=noticeUs,proto3" json:"notice_us,omitempty"`             // when its notice was put into the queue
+	RaisedMemory      *command.RaisedMemory  `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // the most with which a row has completed after a kill; from level 11
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4917,6 +5007,13 @@ func (x *Sweep) GetNoticeUs() int64 {
 		return x.NoticeUs
 	}
 	return 0
+}
+
+func (x *Sweep) GetRaisedMemory() *command.RaisedMemory {
+	if x != nil {
+		return x.RaisedMemory
+	}
+	return nil
 }
 
 // RowCounts counts the rows of a sweep by their phase. The other rows have no job yet.
@@ -5216,7 +5313,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x83\x0f\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\x87\x11\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5291,7 +5388,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"replacedBy\x12\x1c\n" +
 	"\tfailed_by\x18\xaf\x01 \x01(\tR\bfailedBy\x12\"\n" +
 	"\fshared_alone\x18\xbe\x01 \x01(\bR\vsharedAlone\x121\n" +
-	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06formerJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x06former\x18\xd2\x01 \x01(\v2\x18.consort.state.v1.FormerR\x06former\x12?\n" +
+	"\n" +
+	"checkpoint\x18\x90\x03 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\x12$\n" +
+	"\rstopped_parts\x18\x91\x03 \x01(\x05R\fstoppedParts\x12)\n" +
+	"\x10stopped_parts_ms\x18\x92\x03 \x01(\x03R\x0estoppedPartsMs\x12(\n" +
+	"\x0ffruitless_parts\x18\x93\x03 \x01(\x05R\x0efruitlessParts\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -5312,7 +5416,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xab\x04\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xe2\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5325,15 +5429,18 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"siteChoice\x12/\n" +
 	"\x13coordinator_version\x18\a \x01(\tR\x12coordinatorVersion\x120\n" +
 	"\x05asked\x18\x96\x01 \x03(\v2\x19.consort.command.v1.InputR\x05asked\x12&\n" +
-	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12=\n" +
+	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12%\n" +
+	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
+	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
-	"formerLogs\"C\n" +
+	"formerLogsB\x0e\n" +
+	"\f_more_memory\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
 	"\bExternal\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x9f\x05\n" +
+	"\x06sha256\x18\x03 \x01(\tR\x06sha256\"\x87\a\n" +
 	"\aAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -5356,7 +5463,14 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"may_resume\x18\x10 \x01(\bR\tmayResume\x12\x1b\n" +
 	"\tqueued_us\x18\x11 \x01(\x03R\bqueuedUs\x12\x19\n" +
 	"\bclock_us\x18\x12 \x01(\x03R\aclockUs\x12!\n" +
-	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x127\n" +
+	"\fcore_seconds\x18\x13 \x01(\x03R\vcoreSeconds\x12\x13\n" +
+	"\x04part\x18\x90\x03 \x01(\x05R\x04part\x12\x1d\n" +
+	"\tcontinues\x18\x91\x03 \x01(\x04R\tcontinues\x12)\n" +
+	"\x10earlier_parts_ms\x18\x92\x03 \x01(\x03R\x0eearlierPartsMs\x12?\n" +
+	"\n" +
+	"checkpoint\x18\x93\x03 \x01(\v2\x1e.consort.command.v1.CheckpointR\n" +
+	"checkpoint\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x127\n" +
 	"\acounted\x18\xf0\x01 \x01(\v2\x1c.consort.state.v1.CountedUseR\acounted\x123\n" +
 	"\x06energy\x18\xf1\x01 \x01(\v2\x1a.consort.command.v1.EnergyR\x06energy\x12\"\n" +
 	"\ftest_outcome\x18\x98\x02 \x01(\tR\vtestOutcomeJ\x04\b\n" +
@@ -5658,7 +5772,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x03R\x05count\"\xae\a\n" +
+	"\x05count\x18\x03 \x01(\x03R\x05count\"\xf6\a\n" +
 	"\x05Sweep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
@@ -5696,7 +5810,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"expires_us\x18! \x01(\x03R\texpiresUs\x12\x18\n" +
 	"\aexpired\x18\" \x01(\bR\aexpired\x12\x16\n" +
 	"\x06notify\x18# \x01(\tR\x06notify\x12\x1b\n" +
-	"\tnotice_us\x18$ \x01(\x03R\bnoticeUsB\x11\n" +
+	"\tnotice_us\x18$ \x01(\x03R\bnoticeUs\x12F\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemoryB\x11\n" +
 	"\x0f_destruction_us\"\xa1\x01\n" +
 	"\tRowCounts\x12\x16\n" +
 	"\x06queued\x18\x01 \x01(\rR\x06queued\x12\x18\n" +
@@ -5796,26 +5911,28 @@ var file_coordinator_state_record_proto_goTypes = []any{
 	(*command.FeatureLevel)(nil),            // 55: consort.command.v1.FeatureLevel
 	(*command.Node)(nil),                    // 56: consort.command.v1.Node
 	(*command.Comparison)(nil),              // 57: consort.command.v1.Comparison
-	(*command.Input)(nil),                   // 58: consort.command.v1.Input
-	(*command.Parameter)(nil),               // 59: consort.command.v1.Parameter
-	(*command.Resources)(nil),               // 60: consort.command.v1.Resources
-	(*command.Retry)(nil),                   // 61: consort.command.v1.Retry
-	(*command.SiteChoice)(nil),              // 62: consort.command.v1.SiteChoice
-	(*command.LogFile)(nil),                 // 63: consort.command.v1.LogFile
-	(*command.Facts)(nil),                   // 64: consort.command.v1.Facts
-	(*command.Energy)(nil),                  // 65: consort.command.v1.Energy
-	(*command.File)(nil),                    // 66: consort.command.v1.File
-	(*command.Output)(nil),                  // 67: consort.command.v1.Output
-	(*command.Value)(nil),                   // 68: consort.command.v1.Value
-	(*command.BundleFile)(nil),              // 69: consort.command.v1.BundleFile
-	(command.SetDefinitionStatus_Status)(0), // 70: consort.command.v1.SetDefinitionStatus.Status
-	(*command.Downtime)(nil),                // 71: consort.command.v1.Downtime
-	(*command.Result)(nil),                  // 72: consort.command.v1.Result
-	(*command.Fragment)(nil),                // 73: consort.command.v1.Fragment
-	(*command.FormerUser)(nil),              // 74: consort.command.v1.FormerUser
-	(*command.Credential)(nil),              // 75: consort.command.v1.Credential
-	(command.SetAccess_Kind)(0),             // 76: consort.command.v1.SetAccess.Kind
-	(*command.ShareJob)(nil),                // 77: consort.command.v1.ShareJob
+	(*command.Checkpoint)(nil),              // 58: consort.command.v1.Checkpoint
+	(*command.RaisedMemory)(nil),            // 59: consort.command.v1.RaisedMemory
+	(*command.Input)(nil),                   // 60: consort.command.v1.Input
+	(*command.Parameter)(nil),               // 61: consort.command.v1.Parameter
+	(*command.Resources)(nil),               // 62: consort.command.v1.Resources
+	(*command.Retry)(nil),                   // 63: consort.command.v1.Retry
+	(*command.SiteChoice)(nil),              // 64: consort.command.v1.SiteChoice
+	(*command.LogFile)(nil),                 // 65: consort.command.v1.LogFile
+	(*command.Facts)(nil),                   // 66: consort.command.v1.Facts
+	(*command.Energy)(nil),                  // 67: consort.command.v1.Energy
+	(*command.File)(nil),                    // 68: consort.command.v1.File
+	(*command.Output)(nil),                  // 69: consort.command.v1.Output
+	(*command.Value)(nil),                   // 70: consort.command.v1.Value
+	(*command.BundleFile)(nil),              // 71: consort.command.v1.BundleFile
+	(command.SetDefinitionStatus_Status)(0), // 72: consort.command.v1.SetDefinitionStatus.Status
+	(*command.Downtime)(nil),                // 73: consort.command.v1.Downtime
+	(*command.Result)(nil),                  // 74: consort.command.v1.Result
+	(*command.Fragment)(nil),                // 75: consort.command.v1.Fragment
+	(*command.FormerUser)(nil),              // 76: consort.command.v1.FormerUser
+	(*command.Credential)(nil),              // 77: consort.command.v1.Credential
+	(command.SetAccess_Kind)(0),             // 78: consort.command.v1.SetAccess.Kind
+	(*command.ShareJob)(nil),                // 79: consort.command.v1.ShareJob
 }
 var file_coordinator_state_record_proto_depIdxs = []int32{
 	55, // 0: consort.state.v1.Meta.level:type_name -> consort.command.v1.FeatureLevel
@@ -5825,52 +5942,57 @@ var file_coordinator_state_record_proto_depIdxs = []int32{
 	11, // 4: consort.state.v1.Job.failure:type_name -> consort.state.v1.Failure
 	48, // 5: consort.state.v1.Job.sharing:type_name -> consort.state.v1.Sharing
 	7,  // 6: consort.state.v1.Job.former:type_name -> consort.state.v1.Former
-	58, // 7: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
-	59, // 8: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
-	58, // 9: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
-	60, // 10: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
-	61, // 11: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
-	14, // 12: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
-	62, // 13: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
-	58, // 14: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
-	63, // 15: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
-	58, // 16: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
-	64, // 17: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
-	16, // 18: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
-	65, // 19: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
-	66, // 20: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
-	67, // 21: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
-	68, // 22: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
-	69, // 23: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
-	59, // 24: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
-	70, // 25: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
-	0,  // 26: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
-	65, // 27: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
-	71, // 28: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
-	31, // 29: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
-	31, // 30: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
-	31, // 31: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
-	72, // 32: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
-	73, // 33: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
-	1,  // 34: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
-	39, // 35: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
-	41, // 36: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
-	74, // 37: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
-	75, // 38: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
-	19, // 39: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
-	44, // 40: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
-	76, // 41: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
-	49, // 42: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
-	66, // 43: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
-	52, // 44: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
-	53, // 45: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
-	48, // 46: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
-	77, // 47: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	58, // 7: consort.state.v1.Job.checkpoint:type_name -> consort.command.v1.Checkpoint
+	59, // 8: consort.state.v1.Job.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	60, // 9: consort.state.v1.FormerFile.file:type_name -> consort.command.v1.Input
+	61, // 10: consort.state.v1.Spec.parameters:type_name -> consort.command.v1.Parameter
+	60, // 11: consort.state.v1.Spec.inputs:type_name -> consort.command.v1.Input
+	62, // 12: consort.state.v1.Spec.resources:type_name -> consort.command.v1.Resources
+	63, // 13: consort.state.v1.Spec.retry:type_name -> consort.command.v1.Retry
+	14, // 14: consort.state.v1.Spec.externals:type_name -> consort.state.v1.External
+	64, // 15: consort.state.v1.Spec.site_choice:type_name -> consort.command.v1.SiteChoice
+	60, // 16: consort.state.v1.Spec.asked:type_name -> consort.command.v1.Input
+	65, // 17: consort.state.v1.Spec.former_logs:type_name -> consort.command.v1.LogFile
+	60, // 18: consort.state.v1.GatheredPart.results:type_name -> consort.command.v1.Input
+	66, // 19: consort.state.v1.Attempt.facts:type_name -> consort.command.v1.Facts
+	58, // 20: consort.state.v1.Attempt.checkpoint:type_name -> consort.command.v1.Checkpoint
+	59, // 21: consort.state.v1.Attempt.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	16, // 22: consort.state.v1.Attempt.counted:type_name -> consort.state.v1.CountedUse
+	67, // 23: consort.state.v1.Attempt.energy:type_name -> consort.command.v1.Energy
+	68, // 24: consort.state.v1.ManifestPart.files:type_name -> consort.command.v1.File
+	69, // 25: consort.state.v1.Results.outputs:type_name -> consort.command.v1.Output
+	70, // 26: consort.state.v1.Results.values:type_name -> consort.command.v1.Value
+	71, // 27: consort.state.v1.Definition.files:type_name -> consort.command.v1.BundleFile
+	61, // 28: consort.state.v1.Definition.defaults:type_name -> consort.command.v1.Parameter
+	72, // 29: consort.state.v1.Definition.status:type_name -> consort.command.v1.SetDefinitionStatus.Status
+	0,  // 30: consort.state.v1.Migration.step:type_name -> consort.state.v1.Migration.Step
+	67, // 31: consort.state.v1.Site.energy:type_name -> consort.command.v1.Energy
+	73, // 32: consort.state.v1.Site.downtimes:type_name -> consort.command.v1.Downtime
+	31, // 33: consort.state.v1.SiteTest.last:type_name -> consort.state.v1.TestRun
+	31, // 34: consort.state.v1.SiteTest.running:type_name -> consort.state.v1.TestRun
+	31, // 35: consort.state.v1.SiteTest.tried:type_name -> consort.state.v1.TestRun
+	74, // 36: consort.state.v1.Request.result:type_name -> consort.command.v1.Result
+	75, // 37: consort.state.v1.FragmentRecord.fragment:type_name -> consort.command.v1.Fragment
+	1,  // 38: consort.state.v1.OccurrenceRecord.kind:type_name -> consort.state.v1.OccurrenceRecord.Kind
+	39, // 39: consort.state.v1.Retraction.former:type_name -> consort.state.v1.Retraction
+	41, // 40: consort.state.v1.User.invitation:type_name -> consort.state.v1.Invitation
+	76, // 41: consort.state.v1.User.former:type_name -> consort.command.v1.FormerUser
+	77, // 42: consort.state.v1.User.credentials:type_name -> consort.command.v1.Credential
+	19, // 43: consort.state.v1.Group.budgets:type_name -> consort.state.v1.Budget
+	44, // 44: consort.state.v1.Token.session:type_name -> consort.state.v1.Session
+	78, // 45: consort.state.v1.Access.kind:type_name -> consort.command.v1.SetAccess.Kind
+	49, // 46: consort.state.v1.Sharing.links:type_name -> consort.state.v1.Link
+	68, // 47: consort.state.v1.Sweep.plan:type_name -> consort.command.v1.File
+	52, // 48: consort.state.v1.Sweep.counts:type_name -> consort.state.v1.RowCounts
+	53, // 49: consort.state.v1.Sweep.pass:type_name -> consort.state.v1.SweepPass
+	48, // 50: consort.state.v1.Sweep.sharing:type_name -> consort.state.v1.Sharing
+	59, // 51: consort.state.v1.Sweep.raised_memory:type_name -> consort.command.v1.RaisedMemory
+	79, // 52: consort.state.v1.SweepPass.share:type_name -> consort.command.v1.ShareJob
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_coordinator_state_record_proto_init() }
@@ -5878,6 +6000,7 @@ func file_coordinator_state_record_proto_init() {
 	if File_coordinator_state_record_proto != nil {
 		return
 	}
+	file_coordinator_state_record_proto_msgTypes[10].OneofWrappers = []any{}
 	file_coordinator_state_record_proto_msgTypes[49].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -40,6 +40,7 @@ var sections = []section{
 	{"pages", "size of the first page, and 200 open pages that follow a busy list", measurePages},
 	{"run", "time from RUN to the start of the process, and to COMPLETED", measureRuns},
 	{"sites", "jobs at a site with Slurm, compared with sbatch", measureSites},
+	{"short", "160 jobs of 2 s in Slurm, with packing, compared with an array and dask-jobqueue", measureShort},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},

@@ -39,7 +39,7 @@ var loads = []struct {
 	clients      int
 	name         string
 	create, read float64 // target ratios; 0: none
-}{{1, "1 client", 0, 0}, {16, "16 clients", 0, 0}, {64, "64 clients", 0.6, 0.4}}
+}{{1, "1 client", 0, 0}, {16, "16 clients", 0, 0}, {64, "64 clients", 0.7, 0.45}}
 
 // measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine
 // changes. Each turn begins when the background work of the one before it is done.

@@ -73,10 +73,13 @@ func measureRuns(ctx context.Context, b *bench) error {
 }
 
 // writeStamp writes the definition stamp to a new folder below dir, and returns that folder.
-func writeStamp(dir string) (string, error) {
+func writeStamp(dir string) (string, error) { return writeStampScript(dir, "") }
+
+// writeStampScript is like writeStamp, but the code runs more lines at its end.
+func writeStampScript(dir, more string) (string, error) {
 	folder := filepath.Join(dir, "codes", "stamp")
 	err := os.MkdirAll(folder, 0o700)
-	for name, text := range map[string]string{"definition.toml": stamp, "stamp.sh": "date +%s%N >stamp.txt\n"} {
+	for name, text := range map[string]string{"definition.toml": stamp, "stamp.sh": "date +%s%N >stamp.txt\n" + more} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
 	return filepath.Dir(folder), err

@@ -100,23 +100,29 @@ func (s *slurmSite) logCalls() error {
 
 // startAgent enrols a site that allows some definitions, named between blanks, and starts its agent.
 func (b *bench) startAgent(ctx context.Context, s *server, definitions string, room agent.Batch) (*process, error) {
-	invitation, err := s.client.AddSite(ctx, userapi.AddSite{Name: "bench"})
+	file, err := enrolSite(ctx, s, definitions, room)
 	if err != nil {
 		return nil, err
+	}
+	return b.start(filepath.Dir(file), nil, "consort-agent", "run", "--config", file)
+}
+
+// enrolSite enrols a site that allows some definitions, and returns the path of its agent.toml.
+func enrolSite(ctx context.Context, s *server, definitions string, room agent.Batch) (string, error) {
+	invitation, err := s.client.AddSite(ctx, userapi.AddSite{Name: "bench"})
+	if err != nil {
+		return "", err
 	}
 	site := filepath.Join(s.dir, "site")
 	done, err := agent.Enrol(ctx, agent.EnrolConfig{Server: s.url(), Token: invitation.Token, Dir: site, Batch: room})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	policy := "format = 1\n"
 	for name := range strings.FieldsSeq(definitions) {
 		policy += "[[allow]]\ndefinition = '" + name + "'\nversion = ['*']\n"
 	}
-	if err := os.WriteFile(done.PolicyFile, []byte(policy), 0o600); err != nil {
-		return nil, err
-	}
-	return b.start(site, nil, "consort-agent", "run", "--config", done.ConfigFile)
+	return done.ConfigFile, os.WriteFile(done.PolicyFile, []byte(policy), 0o600)
 }
 
 // measureStarts runs jobs with sbatch and with Consort in turns. Slurm takes up to a second to start a job, probably

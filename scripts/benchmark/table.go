@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -37,9 +38,17 @@ func addWithLimit[T int64 | time.Duration](t *table, figure string, got, limit T
 func (t *table) addWithCeiling(figure, value, ceiling string, ratio, target float64) {
 	r := row{figure: figure, value: value, ceiling: ceiling, ratio: fmt.Sprintf("%.2f", ratio)}
 	if target > 0 {
-		r.target, r.verdict = fmt.Sprintf("≥ %.1f", target), verdict(ratio >= target)
+		r.target, r.verdict = fmt.Sprintf("≥ %.*f", decimals(target), target), verdict(ratio >= target)
 	}
 	t.add(r)
+}
+
+// decimals returns how many of them a target has: one or two.
+func decimals(target float64) int {
+	if int(math.Round(target*100))%10 == 0 {
+		return 1
+	}
+	return 2
 }
 
 func verdict(ok bool) string {

@@ -18,6 +18,7 @@ const (
 	ClassQuota         Class = "quota"          // a limit of the user, the definition or the site was reached
 	ClassCredential    Class = "credential"     // the user's login at an archive has expired or was refused
 	ClassRunLimit      Class = "run-limit"      // the code ran for longer than its run limit; the job becomes ABORTED
+	ClassStopped       Class = "stopped"        // no failure: a part of a job with checkpoints has ended
 )
 
 // RetryClasses are the classes that a definition can list in retry.on: another attempt can help.

@@ -59,6 +59,7 @@ type Definition struct {
 	Duration    DurationRange `toml:"duration" json:"duration"`
 	Retention   DurationRange `toml:"retention" json:"retention"`
 	Retry       Retry         `toml:"retry" json:"retry"`
+	Checkpoint  *Checkpoint   `toml:"checkpoint" json:"checkpoint,omitempty"`
 	Parameters  []Parameter   `toml:"-" json:"parameters"`
 	Inputs      []Input       `toml:"-" json:"inputs"`
 	Run         Run           `toml:"-" json:"run"`
@@ -123,6 +124,9 @@ type Retry struct {
 	Max  int     `toml:"max" json:"max"` // further attempts after the first, 0 to 10
 	On   []Class `toml:"on" json:"on"`
 	Lost string  `toml:"lost" json:"lost"` // one of LostPolicies
+
+	// MoreMemory tries a job that was killed for memory again with more, unless its user decides otherwise.
+	MoreMemory *bool `toml:"more_memory" json:"more_memory,omitempty"`
 }
 
 // Parameter is a value that the user may set.

@@ -25,13 +25,18 @@ const (
 	LevelTests = 7
 	// LevelData adds the keys that needsData lists, s3:// addresses, and inputs that need a credential.
 	LevelData = 8
+	// LevelCheckpoints adds the keys for checkpoints, and for more memory after a kill.
+	LevelCheckpoints = 9
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelData
+	KnownLevel = LevelCheckpoints
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.Checkpoint != nil || d.Retry.MoreMemory != nil {
+		return LevelCheckpoints
+	}
 	if d.needsData() || d.namesS3() {
 		return LevelData
 	}

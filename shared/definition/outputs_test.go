@@ -89,6 +89,10 @@ func TestLevels(t *testing.T) {
 		}
 	}
 
+	if got := withOutputs(t, "1", one+"retry.more_memory = false").Level(); got != LevelCheckpoints {
+		t.Errorf("retry.more_memory: got level %d, want %d", got, LevelCheckpoints)
+	}
+
 	keys := 0
 	for _, table := range []any{
 		Definition{}, Licence{}, Person{}, ConfigFile{}, Software{}, Retry{}, Parameter{}, Input{}, Run{}, Exit{}, Output{},
@@ -100,7 +104,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 99; keys != want {
+	if want := 101; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

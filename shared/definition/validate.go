@@ -63,6 +63,7 @@ func (l *lint) checkDefinition(d *Definition) {
 	l.checkFieldNames(d)
 	l.checkRun(d)
 	l.checkOutputs(d)
+	l.checkCheckpoint(d)
 	l.checkPathConflicts(d)
 	l.checkSpellings(d)
 	l.checkOpus(d)
@@ -198,6 +199,7 @@ func (l *lint) checkRetry(d *Definition) {
 		l.checkEnum(fmt.Sprintf("retry.on[%d]", i), string(c), texts(RetryClasses))
 	}
 	l.checkEnum("retry.lost", d.Retry.Lost, LostPolicies)
+	l.checkMoreMemory(d)
 }
 
 func (l *lint) checkOutputs(d *Definition) {

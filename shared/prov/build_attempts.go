@@ -14,10 +14,27 @@ func (b *builder) addAttempts() {
 		b.addPartOf(id, b.jobID)
 		b.addOperators(id, a)
 		b.addSoftware(id, a)
-		if !previous.IsZero() {
+		b.addCheckpoints(id, a)
+		if !previous.IsZero() && previous != AttemptID(b.job.ID, a.Continues) {
 			b.add(Statement{Kind: Communication, Refs: []QName{id, previous}, Attrs: ofType(typeRetryOf)})
 		}
 		previous = id
+	}
+}
+
+// addCheckpoints links the parts of a job: an attempt uses the checkpoint that an earlier one has generated.
+func (b *builder) addCheckpoints(id QName, a *Attempt) {
+	if a.Continues > 0 {
+		b.addRelation(Usage, id, checkpointID(b.job.ID, a.Continues))
+		earlier := AttemptID(b.job.ID, a.Continues)
+		b.add(Statement{Kind: Communication, Refs: []QName{id, earlier}, Attrs: ofType(typeContinues)})
+	}
+	if c := a.Checkpoint; c != nil {
+		l := ofType(typeCheckpoint)
+		l.addText(nameLabel, "checkpoint of attempt "+strconv.FormatUint(a.Epoch, 10))
+		l.addPositive(fedTerm("files"), c.Files)
+		b.addFileEntity(checkpointID(b.job.ID, a.Epoch), l, "", c.SHA256, &c.Size)
+		b.addRelation(Generation, checkpointID(b.job.ID, a.Epoch), id)
 	}
 }
 
@@ -49,6 +66,8 @@ func (b *builder) addAttempt(id QName, a *Attempt) {
 	l.addTime(fedTerm("endedAt"), a.Ended)
 	l.addText(nameOutcome, a.Outcome)
 	l.addExit(a)
+	l.addPositive(fedTerm("memory"), a.MemoryBytes)
+	l.addText(fedTerm("memoryChange"), a.MemoryChange)
 	l.addFailure(a.Error)
 	l.addText(fedTerm("imageDigest"), a.Image)
 	start, end := b.attemptPeriod(a)

@@ -127,6 +127,11 @@ func ReplicaID(job, role string, n int, site string) QName {
 	return QName{"ent", joinDots(local, escapeLast(site))}
 }
 
+// checkpointID names the checkpoint that an attempt has left: ent:<job>.checkpoint.<epoch>.
+func checkpointID(job string, epoch uint64) QName {
+	return QName{"ent", joinDots(escapeFirst(job), "checkpoint", strconv.FormatUint(epoch, 10))}
+}
+
 // ContentID names content, independent of where it is stored: data:sha256-<64 hexadecimal digits>.
 func ContentID(sha string) QName { return QName{"data", Escape("sha256-" + sha)} }
 

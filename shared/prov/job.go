@@ -222,7 +222,7 @@ type Attempt struct {
 	Submitted time.Time `json:"submitted,omitzero"`
 	Started   time.Time `json:"started,omitzero"`
 	Ended     time.Time `json:"ended,omitzero"`
-	// Outcome is committed, failed, lost or cancelled, or empty before the attempt ends.
+	// Outcome is committed, failed, lost, cancelled or stopped, or empty before the attempt ends.
 	Outcome string   `json:"outcome,omitempty"`
 	Exit    *int32   `json:"exit,omitempty"`
 	Error   *Failure `json:"error,omitempty"`
@@ -234,8 +234,22 @@ type Attempt struct {
 	WallSeconds *float64 `json:"wall_seconds,omitempty"`
 	MaxRSSBytes int64    `json:"max_rss,omitempty"`
 	Cores       int32    `json:"cores,omitempty"` // of all tasks together
+	// MemoryBytes is the memory per node that was reserved, and MemoryChange why that is more than the job asked for.
+	// Only jobs whose memory was raised have them.
+	MemoryBytes  int64  `json:"memory,omitempty"`
+	MemoryChange string `json:"memory_change,omitempty"`
 	// Software lists the programs that the site reported for the code.
 	Software []Dependency `json:"software,omitempty"`
+	// Continues is the epoch of the attempt whose checkpoint this one got, and Checkpoint the new one that it has left.
+	Continues  uint64      `json:"continues,omitempty"`
+	Checkpoint *Checkpoint `json:"checkpoint,omitempty"`
+}
+
+// Checkpoint describes the files in which a code has saved its state.
+type Checkpoint struct {
+	SHA256 string `json:"sha256"` // as that of a collection
+	Size   int64  `json:"size"`
+	Files  int64  `json:"files"`
 }
 
 // OutcomeCommitted is the outcome of the attempt whose results are the job's.

@@ -7,6 +7,7 @@
 package setting
 
 import (
+	"strconv"
 	"time"
 
 	"consort/shared/uws"
@@ -24,6 +25,7 @@ type Values struct {
 	Priority   *int32     `json:",omitempty"` // among the jobs of the owner; greater is earlier
 	Sites      []string   `json:",omitempty"` // the job runs only at these sites, or at sites with these tags
 	AvoidSites []string   `json:",omitempty"` // the job does not run at these
+	MoreMemory *bool      `json:",omitempty"` // after a kill for memory, the job is tried again with more
 }
 
 // Fields of UWS that other packages treat specially.
@@ -35,15 +37,19 @@ const (
 	PriorityField  = "PRIORITY"
 	SiteField      = "RUNSITE"
 	AvoidSiteField = "AVOIDSITE"
+
+	// MoreMemoryField has the prefix of resources, so no published definition has a parameter of this name.
+	MoreMemoryField = "RESOURCE_MORE_MEMORY"
 )
 
 // Setting is a row of the table.
 type Setting struct {
 	Field string // in UWS, and in the form
 
-	Flag  string // of the command line
-	Alias string // a second name of the flag
-	Usage string // help of the flag; the word in back quotes is the name of its value
+	Flag   string // of the command line
+	Alias  string // a second name of the flag
+	Usage  string // help of the flag; the word in back quotes is the name of its value
+	Switch bool   // the flag alone means true; another value follows after "="
 
 	Title, About string // in the form
 	Fallback     string // what the form shows in the empty field
@@ -70,6 +76,12 @@ var All = []Setting{
 		Title: "Run limit", About: "The code is stopped after this time.",
 		access: one(func(v *Values) **int64 { return &v.RunLimit }, parseRunLimit, formatWhole),
 		typed:  typedRunLimit,
+	},
+	{
+		Field: MoreMemoryField, Flag: "more-memory", Switch: true,
+		Usage: "after a kill for memory, try again with twice as much; `true` or false, if the code is not to decide",
+		Title: "More memory if needed", About: "If the job is killed for memory, it is tried again with twice as much.",
+		access: one(func(v *Values) **bool { return &v.MoreMemory }, parseMoreMemory, strconv.FormatBool),
 	},
 	{
 		Field: DestroyField, Flag: "destruction",

@@ -123,6 +123,14 @@ func ParsePriority(text string) (int32, error) {
 	return int32(n), nil
 }
 
+func parseMoreMemory(text string) (bool, error) {
+	on, err := value.ParseBoolean(text)
+	if err != nil {
+		return false, fmt.Errorf("%s must be true or false", MoreMemoryField)
+	}
+	return on, nil
+}
+
 func parseRunLimit(text string) (int64, error) {
 	seconds, err := uws.ParseExecutionDuration(text)
 	return int64(seconds), err

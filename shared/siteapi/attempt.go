@@ -12,6 +12,12 @@ type Report struct {
 	Facts Facts  `json:"facts"`
 }
 
+// ProgressRequest has what the code of a running attempt reports about its progress; see package progress.
+type ProgressRequest struct {
+	Fraction *float64 `json:"fraction,omitempty"` // 0 to 1; absent if the code has written only text
+	Text     string   `json:"text,omitempty"`
+}
+
 // Answer is the response to most requests about an attempt.
 type Answer struct {
 	Phase  string `json:"phase,omitempty"`  // current phase of the job
@@ -189,7 +195,7 @@ type CommitRequest struct {
 }
 
 // FailRequest ends an attempt without complete results. The manifest lists the declared outputs that exist; Parts and
-// Hash are as in CommitRequest, and empty if there are none.
+// Hash are as in CommitRequest, and empty if there are none. With definition.ClassStopped, it lists the checkpoint.
 type FailRequest struct {
 	Class   definition.Class `json:"class"`
 	Message string           `json:"message"`
@@ -201,6 +207,10 @@ type FailRequest struct {
 	Facts     Facts     `json:"facts"`
 	Fragment  *Fragment `json:"fragment,omitempty"`
 }
+
+// MemoryFailure begins the Message of an attempt that was killed for memory. Agents of all releases write it, so the
+// coordinators recognise such a kill by it.
+const MemoryFailure = "the job needed more memory than"
 
 // CloseRequest ends a cancelled attempt. Parts and Hash are as in FailRequest.
 type CloseRequest struct {
@@ -227,7 +237,7 @@ type FragmentPayload struct {
 	Job          string    `json:"job"`
 	Epoch        uint64    `json:"epoch"`
 	Digest       string    `json:"digest"`         // of the definition that ran
-	Outcome      string    `json:"outcome"`        // committed, failed or cancelled
+	Outcome      string    `json:"outcome"`        // committed, failed, cancelled or stopped
 	Argv         []string  `json:"argv,omitempty"` // without secrets
 	Inputs       []File    `json:"inputs,omitempty"`
 	ManifestHash string    `json:"manifestHash,omitempty"`

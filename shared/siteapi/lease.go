@@ -34,6 +34,15 @@ type Lease struct {
 
 	MaxFiles int   `json:"maxFiles"` // outputs; 0: no limit
 	MaxBytes int64 `json:"maxBytes"` // of all outputs; 0: no limit
+
+	// EmptyLogs has by name the proofs of logs without content, so that these need not be sent.
+	EmptyLogs map[string]string `json:"emptyLogs,omitempty"`
+
+	// EarlierSeconds is for how long earlier parts of the job ran. RunLimitSeconds is what they have left.
+	EarlierSeconds int64 `json:"earlierSeconds,omitempty"`
+	// Checkpoint has the files that an earlier part has saved. The agent downloads each by its hash. The path of a
+	// folder ends in "/".
+	Checkpoint []File `json:"checkpoint,omitempty"`
 }
 
 // Definition identifies the exact code to run. The agent downloads the files by hash and computes the digest itself, so

@@ -163,6 +163,9 @@ type PollResponse struct {
 
 	// Stays is set if results stay at the site; see StaysPath. Only the answer to a poll that does not wait has it.
 	Stays bool `json:"stays,omitempty"`
+	// Downtime is the start of the site's next planned downtime, or of the current one. Jobs with checkpoints stop
+	// before it.
+	Downtime time.Time `json:"downtime,omitzero"`
 }
 
 // AttemptRef identifies an attempt.

@@ -43,6 +43,7 @@ const (
 //	GET   …/secrets                       -> Secrets
 //	GET   …/credentials/<name>            -> Credential
 //	POST  …/report    Report              -> Answer
+//	POST  …/progress  ProgressRequest     -> Answer; older coordinators answer 404
 //	POST  …/return    ReturnRequest       -> Answer
 //	POST  …/logs/<stream>/live?offset=N   -> LiveLogAnswer; the body is at most MaxLiveChunk bytes of a growing log
 //	PUT   …/logs/<stream>?full_size=N     -> StoredLog; the body is the final log

@@ -3,7 +3,6 @@ package testenv
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -43,15 +42,6 @@ func (r Release) Programs(t testing.TB) Programs {
 	}
 
 	return buildOnce(t, "release-"+r.Commit, func(dir string) error {
-		complete := filepath.Join(dir, "complete")
-		if _, err := os.Stat(complete); err == nil {
-			return nil
-		}
-		const script = `git archive "$1" | tar -x -C "$2"
-			MAKEFLAGS= CGO_ENABLED=0 make -C "$2" build VERSION="$3"
-			cp "$2"/bin/* "$4" && touch "$5"`
-		cmd := exec.Command("sh", "-ec", script, "sh", r.Commit, t.TempDir(), r.Version(), dir, complete)
-		cmd.Dir = RepositoryPath(".")
-		return run(cmd)
+		return run(exec.Command(RepositoryPath("scripts/build-release"), r.Commit, dir))
 	})
 }

@@ -47,6 +47,13 @@ type Job struct {
 	Sites             []string    `json:"sites,omitempty"`      // it runs only at these sites, or at sites with these tags
 	AvoidSites        []string    `json:"avoidSites,omitempty"` // it does not run at these
 
+	// MoreMemory is whether its user wants another attempt with more memory after a kill. Absent: the definition decides.
+	MoreMemory *bool `json:"moreMemory,omitempty"`
+	// RaisedMemoryBytes is the memory per node that the job has got in place of the memory in Resources. A note says why.
+	RaisedMemoryBytes int64 `json:"raisedMemoryBytes,omitempty"`
+	// Progress is what the code reports while it runs. It changes without a new Version.
+	Progress Progress `json:"progress,omitzero"`
+
 	Sweep      string `json:"sweep,omitempty"`      // id of the sweep that has made the job
 	Row        string `json:"row,omitempty"`        // name of its row there
 	Replaces   string `json:"replaces,omitempty"`   // the job in whose place it was created
@@ -54,6 +61,8 @@ type Job struct {
 
 	FormerID      string `json:"formerId,omitempty"`      // of an imported job, in the system that it comes from
 	FormerBatchID string `json:"formerBatchId,omitempty"` // its id in the batch system there
+
+	Checkpoint *Checkpoint `json:"checkpoint,omitempty"` // from which the job continues; absent when it has ended
 }
 
 // Settings returns the settings that the job has.
@@ -61,7 +70,14 @@ func (j *Job) Settings() setting.Values {
 	return setting.Values{
 		Label: unlessZero(j.Label), RunLimit: new(j.RunLimitSeconds), Destroy: unlessZero(j.Destruction),
 		Notify: unlessZero(j.Notify), Priority: unlessZero(j.Priority), Sites: j.Sites, AvoidSites: j.AvoidSites,
+		MoreMemory: j.MoreMemory,
 	}
+}
+
+// Progress is how far a running code has come, by its own account.
+type Progress struct {
+	Fraction *float64 `json:"fraction,omitempty"` // 0 to 1; absent if the code has written only text
+	Text     string   `json:"text,omitempty"`     // what the code does: one line of plain text
 }
 
 // Resources are what the job asked for.
@@ -96,6 +112,7 @@ type Summary struct {
 	Ended      time.Time `json:"ended,omitzero"`
 	Reason     string    `json:"reason,omitempty"`
 	FormerID   string    `json:"formerId,omitempty"` // of an imported job, in the system that it comes from
+	Progress   Progress  `json:"progress,omitzero"`  // that the code reports while it runs
 }
 
 // JobList is one page of GET /api/v1/jobs, newest first. Query parameters: those of JobQuery in lower case, with phase
@@ -107,7 +124,7 @@ type JobList struct {
 
 // Error is the reason why a job or an attempt failed.
 type Error struct {
-	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential
+	// user, definition, site-transient, site-config, transfer, preempted, lost, quota, credential, stopped
 	Class   string `json:"class"`
 	Message string `json:"message"`
 }
@@ -200,8 +217,24 @@ type Attempt struct {
 	CPUSeconds  float64   `json:"cpuSeconds,omitempty"`  // of all cores together
 	WallSeconds float64   `json:"wallSeconds,omitempty"` // how long the code ran
 	MaxRSSBytes int64     `json:"maxRssBytes,omitempty"` // peak memory of the largest process
+	MemoryBytes int64     `json:"memoryBytes,omitempty"` // per node, that was reserved for it
 
 	Logs []StoredLog `json:"logs,omitempty"` // when the attempt has ended
+
+	// Part is the number of the part, from 1, in a job of which an attempt was stopped to be continued.
+	Part           int         `json:"part,omitempty"`
+	Continues      uint64      `json:"continues,omitempty"`      // epoch of the attempt whose checkpoint it got
+	EarlierSeconds float64     `json:"earlierSeconds,omitempty"` // of the run limit, used by the parts before it
+	Stopped        string      `json:"stopped,omitempty"`        // why, if its state is stopped
+	Checkpoint     *Checkpoint `json:"checkpoint,omitempty"`     // that it has left, if that was new
+}
+
+// Checkpoint describes the files in which a code has saved its state.
+type Checkpoint struct {
+	Epoch  uint64 `json:"epoch"`  // of the attempt that has left it
+	SHA256 string `json:"sha256"` // of the list of its files, as for a collection
+	Size   int64  `json:"size"`   // of all files
+	Files  int64  `json:"files"`
 }
 
 // StoredLog has the sizes in bytes of stdout or stderr. The middle of a log that is too long is not stored.

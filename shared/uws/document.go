@@ -2,8 +2,10 @@ package uws
 
 import (
 	"math"
+	"strconv"
 	"time"
 
+	"consort/shared/progress"
 	"consort/shared/xmltext"
 )
 
@@ -98,6 +100,8 @@ type JobInfo struct {
 	ResultsIncomplete    bool      // the job failed or was stopped; some results are missing
 	Notes                []string  // what the site left out, renamed, cut or ended
 
+	Progress progress.Report // that the code reports while it runs
+
 	Sweep, Row           string // id of the sweep that has made the job, and the name of its row
 	Replaces, ReplacedBy string // the job in whose place it was created, and the job that has taken its place
 }
@@ -111,9 +115,13 @@ func LegalXML(value string) bool { return xmltext.Legal(value) }
 func FormatTime(t time.Time) string { return string(AppendTime(nil, t)) }
 
 // AppendTime appends FormatTime(t) to dst.
-func AppendTime(dst []byte, t time.Time) []byte { return t.UTC().AppendFormat(dst, timeLayout) }
-
-const timeLayout = "2006-01-02T15:04:05.000000Z"
+func AppendTime(dst []byte, t time.Time) []byte {
+	dst = t.UTC().AppendFormat(dst, time.RFC3339) // several times as fast as a layout with microseconds
+	point := len(dst) - len("Z")
+	dst = strconv.AppendInt(dst[:point], int64(1e6+t.Nanosecond()/1e3), 10)
+	dst[point] = '.' // in place of the 1 that keeps the zeros
+	return append(dst, 'Z')
+}
 
 // Seconds converts d to an executionDuration: whole seconds, rounded up. It returns 0 (no limit) for d <= 0, and at
 // most the maximum of xs:int.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/shared/progress"
 	"consort/shared/xmltext"
 )
 
@@ -80,6 +81,9 @@ type xmlInfo struct {
 	ReplacedBy string `xml:"https://w3id.org/consort/prov# replacedBy"`
 
 	Notes []string `xml:"https://w3id.org/consort/prov# note"`
+
+	Progress     *float64 `xml:"https://w3id.org/consort/prov# progress"`
+	ProgressText string   `xml:"https://w3id.org/consort/prov# progressText"`
 }
 
 func (x *xmlJob) job() (*Job, error) {
@@ -137,6 +141,7 @@ func (x *xmlInfo) info() (*JobInfo, error) {
 		Definition: x.Definition, Site: x.Site, Attempt: x.Attempt, Reason: x.Reason,
 		ResultsIncomplete: x.Incomplete == "true", Notes: x.Notes,
 		Sweep: x.Sweep, Row: x.Row, Replaces: x.Replaces, ReplacedBy: x.ReplacedBy,
+		Progress: progress.Report{Fraction: x.Progress, Text: x.ProgressText},
 	}
 	var err error
 	if x.Epoch != "" {

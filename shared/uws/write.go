@@ -160,6 +160,10 @@ func appendInfo(dst []byte, i *JobInfo) []byte {
 	for _, note := range i.Notes {
 		dst = appendTagged(dst, "fed:", "note", note)
 	}
+	if fraction := i.Progress.Fraction; fraction != nil {
+		dst = appendInfoElement(dst, "progress", strconv.FormatFloat(*fraction, 'f', -1, 64))
+	}
+	dst = appendInfoElement(dst, "progressText", i.Progress.Text)
 	dst = appendInfoElement(dst, "sweep", i.Sweep)
 	dst = appendInfoElement(dst, "row", i.Row)
 	dst = appendInfoElement(dst, "replaces", i.Replaces)

@@ -75,6 +75,7 @@ type System struct {
 	cores     int   // free
 	memory    int64 // free; negative if Config has less than before the restart
 	compactAt int64
+	forgetAt  int // number of jobs at which forgetRemoved is due
 
 	strays strays
 }
@@ -328,6 +329,9 @@ func (s *System) Queue(ctx context.Context) ([]batch.Status, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.jobs) >= s.forgetAt {
+		s.forgetRemoved()
+	}
 	all := slices.SortedFunc(maps.Values(s.jobs), func(a, b *job) int { return cmp.Compare(a.Seq, b.Seq) })
 	list := make([]batch.Status, 0, len(all))
 	for _, j := range all {
@@ -494,6 +498,7 @@ func (s *System) runLocked(j *job, p *process) {
 // endLocked saves the end of a job and frees its cores and memory. The caller holds mu.
 func (s *System) endLocked(j *job, a batch.Record) {
 	j.end(a)
+	removeTmpLink(j.Spec)
 	s.cores += j.Spec.Resources.TotalCores()
 	s.memory += j.Spec.Resources.MemoryBytes
 	s.saveOrWarn(j)

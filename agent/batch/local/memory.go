@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	firstSample   = 10 * time.Millisecond // after the start of the job; the pause doubles up to longestSample
+	firstSample   = 50 * time.Millisecond // after the start of the job; the pause doubles up to longestSample
 	longestSample = time.Minute
 )
 
@@ -52,9 +52,9 @@ func (p *process) peak(usage *syscall.Rusage) int64 {
 func largestPeak(pid int) int64 {
 	dir := strconv.Itoa(pid)
 	most := peakOf(dir)
-	tasks, _ := filepath.Glob(filepath.Join("/proc", dir, "task", "*", "children")) // the pattern is well formed
+	tasks, _ := os.ReadDir(filepath.Join("/proc", dir, "task")) // it may have ended
 	for _, task := range tasks {
-		children, _ := os.ReadFile(task) // it may have ended
+		children, _ := os.ReadFile(filepath.Join("/proc", dir, "task", task.Name(), "children"))
 		for _, child := range strings.Fields(string(children)) {
 			if n, err := strconv.Atoi(child); err == nil {
 				most = max(most, largestPeak(n))

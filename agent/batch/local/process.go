@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -59,7 +60,7 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 
 	pid, err := fork(argv[0], argv, &syscall.ProcAttr{
 		Dir:   spec.Dir,
-		Env:   append(markers(spec), "PATH=/usr/bin:/bin"),
+		Env:   slices.Concat(markers(spec), makeTmpLink(spec, box), []string{"PATH=/usr/bin:/bin"}),
 		Files: []uintptr{fd, fd, stderr},
 		Sys:   &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
 	})

@@ -93,6 +93,7 @@ func (s *Sandbox) protectingMounts(data []string) []string {
 
 	// A mount point cannot be renamed. So no job can replace these folders.
 	all := mounts("--dev-bind", parents(slices.Concat(fixed, s.hidden, withoutLinks(data))))
+	fixed = slices.DeleteFunc(fixed, func(dir string) bool { return covers(s.hidden, dir) }) // each mount takes time
 	all = append(all, mounts("--ro-bind", fixed)...)
 	for _, file := range s.exposed {
 		if file, err := realPath(file); err == nil {

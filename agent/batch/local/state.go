@@ -100,15 +100,22 @@ func (s *System) save(j *job) error {
 
 // compact rewrites the state file without the ended jobs whose folders the agent has removed.
 func (s *System) compact() {
+	s.forgetRemoved()
+	if err := s.stateFile.Compact(s.stateLines()); err != nil {
+		s.cfg.Logger.Warn("cannot compact the state file of local jobs", "error", err)
+	}
+	s.compactAt = max(compactFloor, 4*s.stateFile.Size())
+}
+
+// forgetRemoved forgets the ended jobs whose folders the agent has removed, because each query lists all jobs. The
+// caller holds mu.
+func (s *System) forgetRemoved() {
 	for name, j := range s.jobs {
 		if j.Phase == ended && isMissing(j.Spec.Dir) {
 			delete(s.jobs, name)
 		}
 	}
-	if err := s.stateFile.Compact(s.stateLines()); err != nil {
-		s.cfg.Logger.Warn("cannot compact the state file of local jobs", "error", err)
-	}
-	s.compactAt = max(compactFloor, 4*s.stateFile.Size())
+	s.forgetAt = len(s.jobs) + max(32, len(s.jobs)/2)
 }
 
 func isMissing(dir string) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -123,7 +124,7 @@ func (s *System) finish(j *job, p *process) {
 // findFirstWrapper finds an earlier wrapper of the same attempt, because of which this one ended at once. An earlier
 // agent was killed after it had started that one, and before it saved the process.
 func (s *System) findFirstWrapper(j *job, p *process) *process {
-	if _, err := batch.ReadExit(j.Spec.Dir); !errors.Is(err, fs.ErrNotExist) {
+	if !isMissing(filepath.Join(j.Spec.Dir, batch.ExitFile)) {
 		return nil
 	}
 	st, err := batch.ReadStarted(j.Spec.Dir)

@@ -62,6 +62,8 @@ func TestSlurmAsPBS(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 
+	batchtest.ShareBatchJob(t, system, t.TempDir(), 3)
+
 	wrong := batchtest.NewSpec(t, site.Dir, "true")
 	wrong.Placement.Partition = "nothing"
 	batchtest.Refused(t, system, wrong, batch.ErrRejected)

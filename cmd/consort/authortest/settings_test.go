@@ -109,7 +109,7 @@ func TestNoSettingIsLost(t *testing.T) {
 	}
 	for _, s := range setting.All {
 		for _, text := range s.Texts(&want) {
-			add(s.Field, text, "--"+s.Flag, text)
+			add(s.Field, text, "--"+s.Flag+"="+text)
 		}
 	}
 	for _, k := range definition.ResourceKinds {

@@ -118,7 +118,8 @@ func (a *App) printJobs(jobs []userapi.Summary, showOwner bool) error {
 	isOfAnother := func(j userapi.Summary) bool { return j.Owner != jobs[0].Owner }
 	showOwner = showOwner || slices.ContainsFunc(jobs, isOfAnother) // operators and auditors see the jobs of all users
 	for i, j := range jobs {
-		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, j.Reason}
+		reason := cmp.Or(j.Reason, progressBar(j.Progress))
+		rows[i] = []string{j.ID, j.Definition, j.Phase, j.Site, timeText(j.Created), j.Label, reason}
 		if showOwner {
 			rows[i] = slices.Insert(rows[i], 1, j.Owner)
 		}
@@ -167,6 +168,8 @@ func (a *App) printJob(j *userapi.Job) error {
 		a.printSection("Parameters", []string{"NAME", "ORIGIN", "UNIT", "VALUE"}, parameterRows(j.Parameters)),
 		a.printSection("Inputs", []string{"NAME", "SOURCE", "SIZE", "SHA-256", "FROM"}, inputRows(j.Inputs)),
 		a.printSection("Attempts", []string{"NO", "SITE", "STATE", "BATCH JOB", "NODE", "EXIT"}, attemptRows(j.Attempts)),
+		a.printSection("Parts", partHeading, partRows(j.Attempts)),
+		a.printSection("Memory", []string{"NO", "RESERVED", "USED"}, memoryRows(j)),
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
 			stageRows(j.Attempts)),
 		a.printSection(results, resultHeading, resultRows(j.Results)),
@@ -205,6 +208,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"label", j.Label},
 		{"owner", j.Owner},
 		{"phase", j.Phase},
+		{"progress", progressBar(j.Progress)},
 		{"reason", j.Reason},
 		{"error", failure},
 		{"created", timeText(j.Created)},
@@ -212,6 +216,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"started", timeText(j.Started)},
 		{"ended", timeText(j.Ended)},
 		{"priority", priorityText(j)},
+		{"more memory", moreMemoryText(j.MoreMemory)},
 		{"only at", strings.Join(j.Sites, ", ")},
 		{"not at", strings.Join(j.AvoidSites, ", ")},
 		{"results of", j.ReusedFrom},

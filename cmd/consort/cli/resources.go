@@ -26,8 +26,11 @@ func resourceRows(j *userapi.Job) [][]string {
 	if asked.Nodes > 1 {
 		memory += " per node"
 	}
+	if j.RaisedMemoryBytes > 0 {
+		memory += ", raised to " + sizeText(j.RaisedMemoryBytes)
+	}
 	rows := [][]string{
-		{"wall time", limit, secondsText(used.WallSeconds)},
+		{"wall time", limit, secondsText(used.EarlierSeconds + used.WallSeconds)},
 		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), coresText(&used)},
 		{"memory", memory, sizeText(used.MaxRSSBytes)},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},
@@ -39,6 +42,28 @@ func resourceRows(j *userapi.Job) [][]string {
 		rows = append(rows, []string{"GPUs", strconv.Itoa(asked.Tasks * asked.GPUs), ""})
 	}
 	return rows
+}
+
+// memoryRows lists the memory of each attempt, if the memory of the job was raised.
+func memoryRows(j *userapi.Job) (rows [][]string) {
+	if j.RaisedMemoryBytes == 0 {
+		return nil
+	}
+	for _, t := range j.Attempts {
+		rows = append(rows, []string{strconv.FormatUint(t.Epoch, 10), sizeText(t.MemoryBytes), sizeText(t.MaxRSSBytes)})
+	}
+	return rows
+}
+
+// moreMemoryText is empty if the code decides.
+func moreMemoryText(chosen *bool) string {
+	switch {
+	case chosen == nil:
+		return ""
+	case *chosen:
+		return "if needed"
+	}
+	return "never"
 }
 
 // coresText returns how many cores an attempt kept busy on average, with its CPU time.

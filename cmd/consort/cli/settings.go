@@ -17,6 +17,9 @@ func addSettingFlags(cmd *cobra.Command) {
 		} else {
 			flags.String(s.Flag, "", s.Usage)
 		}
+		if s.Switch {
+			flags.Lookup(s.Flag).NoOptDefVal = "true"
+		}
 		if s.Alias != "" {
 			flags.Var(flags.Lookup(s.Flag).Value, s.Alias, "the same as --"+s.Flag+", by its name in UWS: `text`")
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"consort/shared/config"
+	codeprogress "consort/shared/progress"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -122,7 +123,7 @@ func (a *App) waitWithProgress(ctx context.Context, c *userapi.Client, job usera
 		defer p.stop()
 		options.Update, options.Trouble = p.showJob, p.showOutage
 		if p.rewrites {
-			options.Every = 5 * time.Second // site and reason may change within a phase
+			options.Every = 2 * time.Second // site, reason and progress may change within a phase
 		}
 	}
 	return c.Wait(ctx, job, options)
@@ -170,6 +171,9 @@ func phaseError(doc *uws.Job, id string) error {
 	}
 	return &statusError{status: exitFailure, message: fmt.Sprintf("job %s is %s%s", id, doc.Phase, why)}
 }
+
+// progressBar returns what a code reports as one line; it is empty without a report.
+func progressBar(p userapi.Progress) string { return codeprogress.Report(p).Bar() }
 
 // progress shows the state of a job while the user waits. On a terminal it rewrites one line; elsewhere it prints a
 // line for each change of phase.
@@ -260,6 +264,7 @@ func (p *progress) draw() {
 func (p *progress) line() string {
 	parts := []string{p.id, string(p.doc.Phase), p.elapsed()}
 	if i := p.doc.Info; i != nil {
+		parts = append(parts, i.Progress.Bar())
 		if i.Site != "" {
 			parts = append(parts, "at "+i.Site)
 		}

@@ -35,16 +35,23 @@ type trial struct {
 	outage  time.Duration // of a controller
 	cut     time.Duration // of a link
 	crashes bool          // controllers are also killed, not only frozen
+	pack    bool          // jobs share batch jobs
+	cores   int           // of each site
 }
 
 var (
 	shortTrial = trial{
 		jobs: 48, time: 20 * time.Second, work: 5 * time.Second,
-		kills: 1, outages: 1, outage: 15 * time.Second, cut: 15 * time.Second,
+		kills: 1, outages: 1, outage: 15 * time.Second, cut: 15 * time.Second, cores: 16,
+	}
+	// With so few cores, jobs must follow each other in a batch job.
+	shortPackedTrial = trial{
+		jobs: 48, time: 10 * time.Second, work: time.Second,
+		kills: 1, outages: 1, outage: 5 * time.Second, cut: 5 * time.Second, cores: 4, pack: true,
 	}
 	fullTrial = trial{
 		jobs: 1000, time: 10 * time.Minute, work: 20 * time.Second,
-		kills: 25, outages: 4, outage: time.Minute, cut: 2 * time.Minute, crashes: true,
+		kills: 25, outages: 4, outage: time.Minute, cut: 2 * time.Minute, crashes: true, cores: 16,
 	}
 )
 
@@ -55,12 +62,18 @@ var trialDefinitions = []string{"files", "cores", "upper", "broken"}
 // down, and links are cut. No job may be lost or run twice, all results must be right, and nothing may be left at the
 // sites.
 func TestFaults(t *testing.T) {
-	tr := shortTrial
+	plain, packed := shortTrial, shortPackedTrial
 	if *soak {
-		tr = fullTrial
+		plain, packed = fullTrial, fullTrial
+		packed.pack = true
 	}
+	t.Run("arrays", plain.run)
+	t.Run("packing", packed.run)
+}
+
+func (tr trial) run(t *testing.T) {
 	t.Logf("%d jobs with the seed %d", tr.jobs, *seed)
-	s := newFederation(t)
+	s := newFederation(t, tr)
 	u := s.userIn(t)
 	jobs := s.planJobs(rand.New(rand.NewPCG(*seed, 1)), tr)
 	faults := s.planFaults(t, rand.New(rand.NewPCG(*seed, 2)), tr)
@@ -87,6 +100,24 @@ func TestFaults(t *testing.T) {
 		u.checkJob(j, s.sites)
 	}
 	t.Logf("%v: %s", time.Since(start).Round(time.Second), summary(jobs))
+	if tr.pack && sharedBatchJobs(jobs) == 0 {
+		t.Error("each job had a batch job of its own, want some that shared one")
+	}
+}
+
+// sharedBatchJobs counts the completed jobs that were not the first in their batch job.
+func sharedBatchJobs(jobs []*plannedJob) (shared int) {
+	seen := map[string]bool{}
+	for _, j := range jobs {
+		if j.end != uws.Completed {
+			continue
+		}
+		if seen[j.ranIn+j.batchID] {
+			shared++
+		}
+		seen[j.ranIn+j.batchID] = true
+	}
+	return shared
 }
 
 // plannedJob is a job of TestFaults.
@@ -99,9 +130,10 @@ type plannedJob struct {
 	sizes      []int         // of its files, in bytes
 	fail       bool          // it fails at its first start
 
-	ref   userapi.Ref
-	end   uws.Phase
-	ranIn string // batch system of its last attempt
+	ref     userapi.Ref
+	end     uws.Phase
+	ranIn   string // batch system of its last attempt
+	batchID string // there
 }
 
 // burst is how many jobs of one definition are submitted at the same time, so that sites can make arrays of them.
@@ -132,7 +164,7 @@ func (s *federation) planJobs(r *rand.Rand, tr trial) []*plannedJob {
 }
 
 func (j *plannedJob) submission() userapi.Submission {
-	pairs := []string{"seconds", fmt.Sprintf("%.2f", j.seconds)}
+	pairs := []string{"seconds", fmt.Sprintf("%.2f", j.seconds), "EXECUTIONDURATION", "1800"}
 	if j.definition == "files" {
 		pairs = append(pairs, "sizes", strings.Trim(fmt.Sprint(j.sizes), "[]"), "fail", fmt.Sprint(j.fail))
 	}
@@ -285,7 +317,7 @@ func (u *user) checkJob(j *plannedJob, sites []*batchSite) {
 	if n := len(job.Attempts); n > 0 {
 		last = job.Attempts[n-1]
 	}
-	j.ranIn = cmp.Or(last.BatchSystem, "nowhere")
+	j.ranIn, j.batchID = cmp.Or(last.BatchSystem, "nowhere"), last.BatchID
 	if j.end == uws.Error && (last.ExitCode == nil || *last.ExitCode != 99) {
 		problems = append(problems, "it did not fail by its own exit code 99")
 	}

@@ -43,17 +43,17 @@ type batchSite struct {
 	crashed time.Time // when its controller was killed
 }
 
-// batchSites returns the sites of the federation, with 16 cores each. Slurm has accounting only in the full test.
-func batchSites() []*batchSite {
+// batchSites returns the sites of the federation, with some cores each. Slurm has accounting only in the full test.
+func batchSites(cores int) []*batchSite {
 	return []*batchSite{{
-		name: "nancay", system: sitetest.GridEngine, settings: []string{"CPUS=16"},
+		name: "nancay", system: sitetest.GridEngine, settings: []string{fmt.Sprint("CPUS=", cores)},
 		queue: []string{"qstat", "-u", "*"}, daemons: "sge_qmaster sge_execd",
 	}, {
 		name: "meudon", system: sitetest.Slurm,
-		settings: []string{"CPUS=8", map[bool]string{true: "ACCT=1", false: "ACCT=0"}[*soak]},
+		settings: []string{fmt.Sprint("CPUS=", cores/2), map[bool]string{true: "ACCT=1", false: "ACCT=0"}[*soak]},
 		queue:    []string{"squeue", "--noheader"}, daemons: "munged mariadbd slurmdbd slurmctld slurmscriptd slurmd",
 	}, {
-		name: "paris", system: sitetest.HTCondor, settings: []string{"CPUS=16"},
+		name: "paris", system: sitetest.HTCondor, settings: []string{fmt.Sprint("CPUS=", cores)},
 		queue:   []string{"condor_q", "-allusers", "-af", "JobBatchName", "JobStatus"},
 		daemons: "condor_collecto condor_negotiat condor_schedd condor_startd condor_procd",
 	}}
@@ -63,9 +63,9 @@ func batchSites() []*batchSite {
 const coordinatorHost = 1
 
 // newFederation starts everything. Agents and jobs run as an ordinary account.
-func newFederation(t *testing.T) *federation {
+func newFederation(t *testing.T, tr trial) *federation {
 	t.Helper()
-	sites := batchSites()
+	sites := batchSites(tr.cores)
 	hosts := testenv.NewHosts(t, coordinatorHost+len(sites))
 	address := hosts.Address(coordinatorHost) + ":0"
 	s := &federation{hosts: hosts, sites: sites, standalone: &standalone{
@@ -87,7 +87,7 @@ func newFederation(t *testing.T) *federation {
 		site.cluster = sitetest.Start(t, site.system, sitetest.Options{
 			Settings: site.settings, Enter: hosts.Enter(site.host),
 		})
-		s.enrolSite(t, site)
+		s.enrolSite(t, site, tr.pack)
 		s.startSiteAgent(t, site)
 	}
 	return s
@@ -132,7 +132,7 @@ func (s *federation) refuseConnections(t *testing.T, site *batchSite) {
 }
 
 // enrolSite enrols a site that takes more jobs than its cluster can run at the same time.
-func (s *federation) enrolSite(t *testing.T, site *batchSite) {
+func (s *federation) enrolSite(t *testing.T, site *batchSite, pack bool) {
 	t.Helper()
 	invitation, err := s.operator(t).AddSite(t.Context(), userapi.AddSite{Name: site.name})
 	if err != nil {
@@ -159,7 +159,8 @@ func (s *federation) enrolSite(t *testing.T, site *batchSite) {
 		t.Fatal(err)
 	}
 	more := "slots = 24\ncores = 24\nmemory = '64 GiB'\nquery_gap = '1s'\n"
-	writeFile(t, site.configFile(), strings.Replace(string(text), "slots = 24\n", more, 1))
+	change := strings.NewReplacer("slots = 24\n", more, "pack = true", fmt.Sprint("pack = ", pack))
+	writeFile(t, site.configFile(), change.Replace(string(text)))
 }
 
 func (site *batchSite) configFile() string { return filepath.Join(site.dir, "agent.toml") }

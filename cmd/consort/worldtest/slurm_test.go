@@ -12,6 +12,7 @@ import (
 	"consort/agent"
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/shared/definition"
+	"consort/shared/setting"
 	"consort/shared/uws"
 )
 
@@ -65,4 +66,15 @@ func TestSlurmSite(t *testing.T) {
 	})
 
 	t.Run("sums", func(t *testing.T) { w.userIn(t).compareSumsWith(cluster.For(t)) })
+
+	t.Run("more memory", func(t *testing.T) {
+		cluster.NeedCgroups(t)
+		u := w.userIn(t)
+		job := u.run("hungry", setting.MoreMemoryField, "true")
+		u.wait(job, uws.Completed)
+		attempts, got := u.job(job).Attempts, u.mustGet(jobPath(job, "/results/result"))
+		if got != "128\n" || len(attempts) != 2 || attempts[0].MemoryBytes != 64<<20 {
+			t.Errorf("the code completed with %q MiB in the attempts %+v, want 128 after a kill with 64", got, attempts)
+		}
+	})
 }

@@ -109,6 +109,7 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 		return view, httperror.HideForbidden(err)
 	}
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
+	view.Progress = userapi.Progress(h.Jobs.Progress(j.Job))
 	err = h.addSameResults(c, &view)
 	return view, err
 }

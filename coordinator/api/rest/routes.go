@@ -62,7 +62,7 @@ var (
 	byLimit   = route.Integer("limit", fmt.Sprintf("entries of a page, at most %d; default: %d", maxLimit, defaultLimit))
 	byUser    = route.Text("user", "name of another user, for operators")
 	byWait    = route.Integer("wait", "answer when it has ended or is HELD, or after so many seconds, at most 50")
-	byVersion = route.Integer("version", "with wait: answer as soon as it has another version than this one")
+	byVersion = route.Integer("version", "with wait: answer as soon as it has another version than this one, or new progress")
 )
 
 // AddRoutes adds the routes. Each refuses query parameters that it does not declare.

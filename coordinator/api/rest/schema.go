@@ -198,6 +198,8 @@ func settingsSchema() schema {
 		switch {
 		case row.Many():
 			s = schema{"type": "array", "items": s}
+		case row.Switch:
+			s = schema{"type": "boolean"}
 		case row.Field == setting.RunLimitField:
 			s = schema{"type": "integer", "minimum": 0, "x-unit": "s"}
 		case row.Field == setting.PriorityField:

@@ -26,7 +26,7 @@ func (h *Handlers) summaryView(base string, j *state.Job) userapi.Summary {
 	return userapi.Summary{
 		ID: j.Id, URL: jobURLAt(base, j), Definition: j.Definition, Owner: j.Owner, Label: j.Label, Phase: j.Phase,
 		Site: j.Site, Created: timeOf(j.CreatedUs), Started: timeOf(j.StartedUs), Ended: timeOf(j.EndedUs),
-		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(),
+		Reason: h.Scheduler.Explain(j), FormerID: j.Former.GetId(), Progress: userapi.Progress(h.Jobs.Progress(j)),
 	}
 }
 
@@ -39,7 +39,8 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	view.Sweep, view.Row, view.Replaces, view.ReplacedBy = j.Sweep, j.Row, j.Replaces, j.ReplacedBy
 	view.FormerID, view.FormerBatchID = j.Former.GetId(), j.Former.GetBatchId()
 	view.Results, view.Attempts = []userapi.Result{}, []userapi.Attempt{}
-	view.Values = j.Returned()
+	view.Values, view.Checkpoint = j.Returned(), checkpointView(j.Checkpoint)
+	view.RaisedMemoryBytes = j.RaisedMemory.GetBytes()
 	addInputURLs(&view)
 	if j.Failure != nil {
 		view.Error = &userapi.Error{Class: j.Failure.Class, Message: j.Failure.Message}
@@ -52,6 +53,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	stages := state.Stages(j.Job, attempts)
 	for i, a := range attempts {
 		view.Attempts = append(view.Attempts, attemptView(a, stages[i]))
+		view.Attempts[i].MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
 	}
 	return view
 }
@@ -102,6 +104,12 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		Running: timeOf(a.RunningUs), Closed: timeOf(a.ClosedUs),
 		CPUSeconds: f.GetUsage().GetCpuSeconds(), WallSeconds: f.GetUsage().GetWallSeconds(),
 		MaxRSSBytes: f.GetUsage().GetMaxRssBytes(),
+
+		Part: int(a.Part), Continues: a.Continues, EarlierSeconds: float64(a.EarlierPartsMs) / 1000,
+		Checkpoint: checkpointView(a.Checkpoint),
+	}
+	if a.State == state.AttemptStopped {
+		view.Stopped = a.Message
 	}
 	for _, s := range stages {
 		view.Stages = append(view.Stages, userapi.Stage{Name: s.Name, From: timeOf(s.FromUs), To: timeOf(s.ToUs)})
@@ -119,6 +127,13 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		view.Error = &userapi.Error{Class: a.Class, Message: a.Message}
 	}
 	return view
+}
+
+func checkpointView(c *command.Checkpoint) *userapi.Checkpoint {
+	if c == nil {
+		return nil
+	}
+	return &userapi.Checkpoint{Epoch: c.Epoch, SHA256: c.Sha256, Size: c.Size, Files: c.Files}
 }
 
 func definitionView(c *fiber.Ctx, d *definitions.Published) userapi.DefinitionSummary {

@@ -57,6 +57,7 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	a.Get("/secrets", h.getSecrets)
 	a.Get("/credentials/:name", h.getCredential)
 	a.Post("/report", h.report)
+	a.Post("/progress", h.storeProgress)
 	a.Post("/return", h.returnLease)
 	a.Post("/offsets", h.getOffsets)
 	a.Post("/seal", h.seal)
@@ -181,6 +182,9 @@ func handleMessage[M, A any](
 
 func (h *Handlers) report(c *fiber.Ctx) error {
 	return handleMessage(h, c, maxMessage, h.Attempts.Report)
+}
+func (h *Handlers) storeProgress(c *fiber.Ctx) error {
+	return handleMessage(h, c, maxMessage, h.Attempts.StoreProgress)
 }
 func (h *Handlers) returnLease(c *fiber.Ctx) error {
 	return handleMessage(h, c, maxMessage, h.Attempts.Return)

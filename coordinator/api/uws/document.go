@@ -74,6 +74,7 @@ func (h *Handlers) jobInfo(j *jobs.Job) *uws.JobInfo {
 		Epoch:      j.Epoch,
 		Attempt:    j.Attempt.GetState(),
 		Reason:     h.Explain(j.Job),
+		Progress:   h.Jobs.Progress(j.Job),
 
 		ResultsIncomplete: j.Incomplete,
 		Notes:             j.Notes(),

@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/progress"
 	"consort/shared/uws"
 )
 
@@ -76,6 +77,7 @@ type row struct {
 	Created                        time.Time
 	Waited, Ran                    template.HTML
 	Input, Outcome                 string
+	Progress                       progress.Report
 	Failed, CanChange, IsSweep     bool
 }
 
@@ -311,6 +313,10 @@ func (l *jobList) row(j *state.Job) row {
 	}
 	if uws.Phase(j.Phase) != uws.Completed {
 		r.Outcome = l.Scheduler.Explain(j)
+	}
+	if r.Outcome == "" {
+		r.Progress = l.Jobs.Progress(j)
+		r.Outcome = r.Progress.String()
 	}
 	return r
 }

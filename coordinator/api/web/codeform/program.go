@@ -215,6 +215,8 @@ func (c *call) submitLine(what string, flags []string) string {
 			words = append(words, "-f "+shellword.Quote(f.name+"=@"+f.value))
 		case f.isInput:
 			words = append(words, "-f "+shellword.Quote(f.name+"="+f.value))
+		case f.flag != "" && setting.Find(f.name).Switch:
+			words = append(words, "--"+f.flag+"="+f.value)
 		case f.flag != "":
 			words = append(words, "--"+f.flag+" "+shellword.Quote(f.value))
 		default:

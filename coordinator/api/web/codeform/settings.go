@@ -13,7 +13,7 @@ import (
 	"consort/shared/setting"
 )
 
-// readSettings reads the fields of all settings. It leaves out a run limit that is the default.
+// readSettings reads the fields of all settings. It leaves out those that are the code's default.
 func (f *codeForm) readSettings(a *answers, form *request.Form) {
 	for _, s := range setting.All {
 		texts := form.TakeAll(s.Field)
@@ -27,6 +27,9 @@ func (f *codeForm) readSettings(a *answers, form *request.Form) {
 		}
 	}
 
+	if f.code.RaisesMemory(a.settings.MoreMemory) == f.code.RaisesMemory(nil) {
+		a.settings.MoreMemory = nil
+	}
 	if a.settings.RunLimit == nil {
 		return
 	}
@@ -91,6 +94,13 @@ func (f *codeForm) addSettings(p *formPage, a *answers, errors map[string]string
 				usual, _, _ := kind.Limits(f.code.Limits)
 				allowed := kind.Allowed(f.code.Limits)
 				add(text(kind.Field(), kind.Title, allowed, cmp.Or(last(a.values[kind.Field()]), usual), usual))
+			}
+		case setting.MoreMemoryField:
+			if memory := f.code.Limits.Memory; memory.Min < memory.Max {
+				shown.Kind, shown.Unchecked = "check", "false"
+				shown.Choices = []choice{{Value: "true", Chosen: f.code.RaisesMemory(a.settings.MoreMemory)}}
+				p.SettingsOpen = p.SettingsOpen || a.settings.MoreMemory != nil
+				p.Settings = append(p.Settings, shown)
 			}
 		default:
 			add(shown)

@@ -31,6 +31,7 @@ type jobFacts struct {
 	Priority           string // "" if it is the usual one
 	Sites, AvoidSites  string // that its user wants and avoids
 	CPUTime, Memory    string
+	MoreMemory         string // "" if the job gets no more after a kill, and its user has not said so
 	BatchJob           string
 	Use                *useFact
 	FormerID           string // of an imported job
@@ -89,6 +90,11 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 		if (l.Name == "stdout" || l.Name == "stderr") && d.phase() != uws.Archived {
 			f.Logs = append(f.Logs, logFact{l.Name, logAddress(l.Name, "", 0), page.Bytes(l.Size)})
 		}
+	}
+	if d.Definition.RaisesMemory(d.Spec.MoreMemory) {
+		f.MoreMemory = "if needed"
+	} else if d.Spec.MoreMemory != nil {
+		f.MoreMemory = "never"
 	}
 	f.Priority = priorityText(d.Job.Job)
 	f.Sites = strings.Join(d.Spec.SiteChoice.GetWanted(), ", ")

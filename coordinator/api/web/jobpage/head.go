@@ -188,6 +188,9 @@ func siteReason(d *jobData) (title, text string) {
 }
 
 func adviceHeld(d *jobData) string {
+	if definition.Class(d.Failure.GetClass()) == definition.ClassStopped {
+		return "Check the log, and tell the authors of the code. Run tries three more parts. Abort ends the job."
+	}
 	if d.Attempt.GetMayResume() {
 		return "If its site reports again, the job continues by itself. Run starts it anew, perhaps at another site."
 	}

@@ -8,6 +8,7 @@ import (
 
 	"consort/coordinator/api/page"
 	"consort/coordinator/state"
+	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/uws"
 )
@@ -120,7 +121,7 @@ func (d *jobData) axis(stages [][]state.Stage, now time.Time) (axis timeAxis, li
 			}
 			axis.to = laterOf(axis.to, to)
 			if s.Name == state.StageRunning && s.ToUs == 0 && d.phase() == uws.Executing && d.RunLimitSeconds > 0 {
-				limit = from.Add(time.Duration(d.RunLimitSeconds) * time.Second)
+				limit = from.Add(time.Duration(d.RunLimitLeft()) * time.Second)
 			}
 		}
 	}
@@ -188,8 +189,13 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 	a := d.attempts[i]
 	b.Number, b.Site = i+1, a.Site
 	b.Phase, b.Word = attemptPhase(a)
+	b.Details = partFacts(a)
 	if f := a.GetFacts(); f != nil && f.ExitCode != nil {
 		b.Details = append(b.Details, fact{Name: "Exit code", Value: fmt.Sprint(*f.ExitCode)})
+	}
+	if d.RaisedMemory != nil {
+		had := config.Size(d.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes())
+		b.Details = append(b.Details, fact{Name: "Memory", Value: had.Text()})
 	}
 	inNotice := d.phase().Final() && i == len(d.attempts)-1
 	if a.Message != "" && !inNotice {
@@ -206,6 +212,11 @@ func attemptPhase(a *state.Attempt) (phase, word string) {
 		p, word = uws.Completed, "Completed"
 	case state.AttemptFailed:
 		p, word = uws.Error, failureWords[definition.Class(a.Class)]
+	case state.AttemptStopped:
+		p, word = uws.Completed, "Saved"
+		if a.Checkpoint == nil {
+			p, word = uws.Aborted, "Not saved"
+		}
 	case state.AttemptLost:
 		p, word = uws.Error, "Lost"
 	case state.AttemptCancelled:

@@ -102,7 +102,7 @@ func (v *sweepView) explain(ctx context.Context, f *failure, group *userapi.Swee
 	case lacksMemory.MatchString(group.Reason):
 		f.Title, f.Reason = rows+" ran out of memory", ""
 		if j, err := v.Jobs.Get(ctx, v.user, "", group.Job); err == nil {
-			had, most := config.Size(j.Spec.Resources.GetMemoryBytes()), config.Size(v.Definition.Limits.Memory.Max)
+			had, most := config.Size(j.Spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes()), v.Definition.Limits.Memory.Max
 			f.offer(definition.ResourcePrefix+"memory", "Memory", had.String(), max(had, min(2*had, most)).String())
 		}
 	case class == definition.ClassUser || class == definition.ClassDefinition:

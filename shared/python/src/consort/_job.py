@@ -43,6 +43,12 @@ class Job(Task):
         self._wait_for_end()
         return {file["id"]: Result(self, file["id"], file) for file in self._info["results"]}
 
+    @property
+    def progress(self) -> tuple[float | None, str]:
+        """What the running code reports, such as (0.4, "fitting"). Without a report it is (None, "")."""
+        report = self.info.get("progress", {})
+        return report.get("fraction"), report.get("text", "")
+
     def log(self, stream: str = "stdout") -> str:
         """Return what the code has written so far to "stdout" or "stderr"."""
         return self._log(stream, 0)
@@ -91,7 +97,14 @@ class Job(Task):
         if not detail and self.running() and info["attempts"]:
             detail = "at " + info["attempts"][-1]["site"]
         title = f"{info['definition']} job {self.id}"
-        return Status(title, info["phase"], detail, self.url, has_ended=self._has_ended())
+        status = Status(title, info["phase"], detail, self.url, has_ended=self._has_ended())
+        report = info.get("progress", {})
+        words = [report["text"]] if "text" in report else []
+        if "fraction" in report:
+            status.done, status.total, status.is_percent = int(report["fraction"] * 100 + 1e-9), 100, True
+            words.insert(0, f"{status.done}%")
+        status.detail = ", ".join(filter(None, [detail, " ".join(words)]))
+        return status
 
     def _failure(self) -> Failed:
         message, attempt, logs = str(self._status()), (self._info["attempts"] or [{}])[-1], []

@@ -11,6 +11,7 @@ from ._errors import printable
 from ._optional import in_notebook, load
 
 _DELAY = 1  # seconds before a bar appears
+_NO_BAR, _PERCENT_BAR = "{desc} [{elapsed}]", "|{bar:10}| {desc} [{elapsed}]"
 
 
 @dataclass
@@ -22,6 +23,7 @@ class Status:
     done: int = 0
     total: int = 0  # 0: the progress is not known
     has_ended: bool = False
+    is_percent: bool = False  # the detail has the amount, and a rate would say nothing
 
     def __str__(self) -> str:
         return printable(f"{self.title}: {self.phase}" + (f", {self.detail}" if self.detail else ""))
@@ -68,10 +70,13 @@ class Progress:
             self._output = Output(status)
         elif tqdm := load("tqdm"):
             if self._bar is None:  # with disable=None, it writes only to a terminal
-                options = self._options if status.total else {"bar_format": "{desc} [{elapsed}]"}
+                is_counted = status.total and not status.is_percent
+                options = self._options if is_counted else {"bar_format": _NO_BAR, "miniters": 0}
                 self._bar = tqdm.tqdm(
                     total=status.total, initial=status.done, disable=None, leave=False, delay=_DELAY, **options
                 )
+            if status.is_percent or getattr(self._bar, "bar_format", None) == _PERCENT_BAR:  # it comes and goes
+                self._bar.total, self._bar.bar_format = status.total, _PERCENT_BAR if status.is_percent else _NO_BAR
             self._bar.set_description_str(str(status).replace("\n", " "), refresh=False)
             self._bar.update(status.done - self._bar.n)
 

@@ -7,11 +7,15 @@ import threading
 import time
 
 from ._errors import ConsortError, Unreachable
-from ._http import Connection, path
+from ._http import Connection, Json, path
 from ._task import Task
 
 _FEW = 3  # up to this many jobs are read one by one
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 10  # seconds
+
+
+def _state(job: Json) -> object:
+    return job["phase"], job.get("reason"), job.get("progress")
 
 
 class Watcher:
@@ -54,7 +58,7 @@ class Watcher:
         phases = self._active_phases([task for task in tasks if task._kind == "jobs"])
         for task in tasks:
             before = task._info
-            if phases.get(task.id) == (before["phase"], before.get("reason")):
+            if phases.get(task.id) == _state(before):
                 continue
             try:
                 task._refresh(retry_for=0)
@@ -65,12 +69,12 @@ class Watcher:
             if task._info["version"] != before["version"]:
                 self._last_change = time.monotonic()
 
-    def _active_phases(self, jobs: list[Task]) -> dict[str, tuple[str, str | None]]:
-        """Return phase and reason of jobs that have not ended, with one request for 500 of them."""
-        phases: dict[str, tuple[str, str | None]] = {}
+    def _active_phases(self, jobs: list[Task]) -> dict[str, object]:
+        """Return the _state of jobs that have not ended, with one request for 500 of them."""
+        phases: dict[str, object] = {}
         if len(jobs) > _FEW:
             pages = self._connection.pages(path("jobs"), phase=["QUEUED", "EXECUTING"], limit=500)
             with contextlib.suppress(ConsortError):  # without a list, each job is read
                 for _, page in zip(range(len(jobs) // _FEW), pages):
-                    phases.update({job["id"]: (job["phase"], job.get("reason")) for job in page["jobs"]})
+                    phases.update({job["id"]: _state(job) for job in page["jobs"]})
         return phases

@@ -1,0 +1,183 @@
+package attempt
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"consort/agent/batch"
+	"consort/agent/journal"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// part is the plan for an attempt of a job with checkpoints. It is zero for other jobs.
+type part struct {
+	Limit  time.Duration `json:"limit"`  // how long the code may run
+	Notice time.Duration `json:"notice"` // as in the definition
+	// End is why Limit is less than the job has left: batch.NoticeWallTime or NoticeDowntime. Empty: it is not.
+	End string `json:"end,omitempty"`
+}
+
+// LeastWallTime returns the wall time that a site must allow for a lease.
+func LeastWallTime(d *definition.Definition, lease *siteapi.Lease) time.Duration {
+	return definition.LeastWallTime(time.Duration(lease.RunLimitSeconds)*time.Second, d.ShortestPart())
+}
+
+// planPart decides for how long the code may run here: no longer than the policy and the batch system allow. Before a
+// downtime, the time of one more notice is left for the upload.
+func (a *Attempt) planPart(d *definition.Definition, site *Permission) error {
+	if d.Checkpoint == nil {
+		return nil
+	}
+	p := part{Limit: time.Duration(a.lease.RunLimitSeconds) * time.Second, Notice: d.Checkpoint.Notice.Std()}
+	wall := time.Duration(a.rt.Capabilities(site.Placement).MaxSeconds) * time.Second
+	if most := siteapi.Lower(wall, site.MaxDuration); most > 0 && most < p.Limit {
+		p.Limit, p.End = most, batch.NoticeWallTime
+	}
+	if start := a.downtime(); !start.IsZero() {
+		if most := max(time.Until(start)-p.Notice, d.ShortestPart()).Truncate(time.Second); most < p.Limit {
+			p.Limit, p.End = most, batch.NoticeDowntime
+		}
+	}
+
+	a.mu.Lock()
+	a.data.Part = p
+	a.mu.Unlock()
+	if err := batch.RequestNotice(a.dir.meta(), ""); err != nil {
+		return preparationFailure(err)
+	}
+	return nil
+}
+
+func (a *Attempt) downtime() time.Time {
+	if a.rt.Downtime == nil {
+		return time.Time{}
+	}
+	return a.rt.Downtime()
+}
+
+// step returns how often agent and wrapper look whether the code must stop.
+func (p part) step() time.Duration { return min(max(p.Notice/10, time.Second), 10*time.Second) }
+
+// notice returns how the wrapper asks the code to save its state.
+func (a *Attempt) notice(d *definition.Definition) batch.Notice {
+	if d.Checkpoint == nil {
+		return batch.Notice{}
+	}
+	p := a.data.Part
+	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step()}
+	if p.End != "" {
+		n.After = p.Limit - p.Notice
+	}
+	return n
+}
+
+// downtimeChecks returns the times at which to call stopBeforeDowntime. There are none for a job without checkpoints.
+func (a *Attempt) downtimeChecks() <-chan time.Time {
+	if a.data.Part.Limit == 0 {
+		return nil
+	}
+	return time.Tick(a.data.Part.step())
+}
+
+// stopBeforeDowntime requests the notice if the code would run into a downtime: that was announced after the plan of
+// the part, or the job has waited in the batch queue. It reports whether it has made the request.
+func (a *Attempt) stopBeforeDowntime() bool {
+	p, start := a.data.Part, a.downtime()
+	if start.IsZero() || a.stage() != journal.Running || time.Until(start) > 2*p.Notice ||
+		a.facts().Started.Add(p.Limit).Before(start) {
+		return false
+	}
+	err := batch.RequestNotice(a.dir.meta(), batch.NoticeDowntime)
+	if err != nil {
+		a.logger.Warn("cannot ask a job to stop before the downtime; trying again", "error", err)
+	}
+	return err == nil
+}
+
+// endOfPart decides whether the code has only been stopped, so that the job continues in another attempt. It returns
+// a Failure of ClassStopped then, and nil if the attempt has ended like one of a job without checkpoints.
+func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
+	if d.Checkpoint == nil || a.endedByAgent() != nil {
+		return nil
+	}
+	notice := batch.ReadNotice(a.dir.meta())
+	_, notStarted := batch.ReadStarted(a.dir.meta())
+	switch {
+	case notStarted != nil, end.Cause == batch.Cancelled, end.Cause == batch.OutOfMemory:
+		return nil
+	case end.Cause == batch.OverRunLimit && a.data.Part.End == "": // the job has no time left
+		return nil
+	case notice == "" && end.Cause != batch.Preempted && end.Cause != batch.OverRunLimit:
+		return nil
+	}
+
+	stopped := "stopped " + a.whyStopped(end, notice)
+	exit, problem := a.endAfterNotice(end, d, notice)
+	switch {
+	case problem != "" && (end.Cause == batch.NodeFailed || end.Cause == batch.Unknown):
+		return nil
+	case problem != "":
+		return failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem)
+	case d.Checkpoint.Exit != 0 && exit != d.Checkpoint.Exit: // the code has finished
+		return nil
+	}
+
+	files, err := a.findCheckpoint(d)
+	if err == nil && len(files) > 0 {
+		return &Failure{Class: definition.ClassStopped, Message: stopped, HasCheckpoint: true}
+	}
+	if err == nil && d.Checkpoint.Exit == 0 && a.hasAllOutputs(d) {
+		a.notef("the code got the signal %s, wrote no checkpoint, and ended with all outputs; so it counts as finished",
+			d.Checkpoint.Signal)
+		return nil
+	}
+	return failf(definition.ClassStopped, "%s, without a checkpoint: %v", stopped, cmp.Or(err, errNothingSaved))
+}
+
+func (a *Attempt) whyStopped(end batch.Record, notice string) string {
+	if notice == batch.NoticeWallTime || notice == "" && end.Cause == batch.OverRunLimit {
+		notice = a.data.Part.End
+	}
+	switch {
+	case notice == batch.NoticeWallTime:
+		return "before the end of its wall time of " + config.Duration(a.runLimit()).Text()
+	case notice == batch.NoticeDowntime:
+		return "before a planned downtime"
+	case end.Cause == batch.Preempted:
+		return "by a preemption"
+	}
+	return "by the batch system"
+}
+
+// endAfterNotice returns the exit code of a code that has ended by itself after the signal, and has not failed. For
+// other codes, it returns why their files cannot be trusted.
+func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, notice string) (code int, problem string) {
+	c := d.Checkpoint
+	exit, err := batch.ReadExit(a.dir.meta())
+	left := batch.ReadLeftovers(a.dir.meta())
+	switch {
+	case notice == "":
+		return 0, "the code was ended before it got the signal " + c.Signal
+	case end.Cause == batch.OverRunLimit:
+		return 0, fmt.Sprintf("the code did not end within %s after the signal %s", c.Notice.Text(), c.Signal)
+	case err != nil:
+		return 0, "the code was killed after the signal " + c.Signal
+	case exit.Error != "":
+		return 0, exit.Problem()
+	case exit.Signal() != 0:
+		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal + ", save its state and end"
+	case d.ExitClass(exit.Status) != definition.ClassOK && (c.Exit == 0 || exit.Status != c.Exit):
+		return 0, fmt.Sprintf("after the signal %s: %s", c.Signal, a.exitMessage(exit.Status, d))
+	case left != nil && left.Why == "busy":
+		return 0, "processes of the code were still writing after its end"
+	}
+	return exit.Status, ""
+}
+
+func (a *Attempt) hasAllOutputs(d *definition.Definition) bool {
+	_, missing, err := a.matchOutputs(d)
+	return missing == nil && err == nil
+}

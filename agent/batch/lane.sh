@@ -1,0 +1,137 @@
+# shellcheck shell=sh disable=SC2034,SC2154 # a part of runner.sh: one attempt in one lane
+
+# find_code: finds the processes of the attempt's code, as its wrapper does.
+find_code() {
+	mark=CONSORT_MARK=$key. mark_fd=9 mark_file=$dir/started stderr=
+	find_leftovers
+}
+
+signal_code() {
+	find_code || return 0
+	for process in $found; do kill -s "$1" "${process#/proc/}" 2>/dev/null; done
+}
+
+# divide_node: sets cpus to the CPUs of the batch job, with the threads of a core next to each other. It sets group to
+# a control group below which it may limit memory, if there is one.
+divide_node() {
+	cpus=$(awk '$1 == "Cpus_allowed_list:" {
+		for (i = split($2, ranges, ","); i > 0; i--) {
+			n = split(ranges[i], ends, "-")
+			for (cpu = ends[1] + 0; cpu <= ends[n] + 0; cpu++) {
+				file = "/sys/devices/system/cpu/cpu" cpu "/topology/thread_siblings_list"
+				if ((getline core <file) <= 0) core = cpu
+				close(file)
+				print core + 0, cpu
+			}
+		}
+	}' /proc/self/status | sort -n -k 1,1 -k 2,2 | cut -d ' ' -f 2)
+
+	group=
+	[ "$memory" != 0 ] || return 0
+	while IFS=: read -r _ controllers path; do
+		case ,$controllers, in
+		*,memory,*) [ ! -w "/sys/fs/cgroup/memory$path" ] || group=/sys/fs/cgroup/memory$path ;;
+		,,) [ -n "$group" ] || delegate "/sys/fs/cgroup$path" ;;
+		esac
+	done </proc/self/cgroup
+}
+
+# delegate GROUP: in version 2, only a group without processes can give the controller for memory to its children.
+delegate() {
+	[ -w "$1/cgroup.subtree_control" ] && mkdir "$1/consort-runner-$$" && echo 0 >"$1/consort-runner-$$/cgroup.procs" &&
+		echo +memory >"$1/cgroup.subtree_control" && group=$1
+} 2>/dev/null
+
+# limit_memory: moves this process to a new control group for the attempt.
+limit_memory() {
+	[ -n "$group" ] && mkdir "$own_group" || return 1
+	if [ -e "$own_group/memory.max" ]; then
+		echo "$memory" >"$own_group/memory.max"
+	else
+		echo "$memory" >"$own_group/memory.limit_in_bytes"
+	fi && echo 0 >"$own_group/cgroup.procs"
+}
+
+# lane_share SIZE ITEM...: prints the items that belong to the lane, with commas between them.
+lane_share() {
+	size=$1
+	shift
+	[ "$#" -lt $((size * lanes)) ] || size=$(($# / lanes))
+	shift $((lane * size % $#))
+	list=$1
+	while [ "$size" -gt 1 ] && [ "$#" -gt 1 ]; do
+		shift
+		list=$list,$1 size=$((size - 1))
+	done
+	echo "$list"
+}
+
+# exec_in_lane: runs the wrapper with its share of the node, and with variables that describe this share.
+# shellcheck disable=SC2046,SC2086 # lists
+exec_in_lane() {
+	export CONSORT_LANE=limited
+	limit_memory 2>/dev/null || CONSORT_LANE=shared
+	for variable in SLURM_CPUS_PER_TASK SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE SRUN_CPUS_PER_TASK NSLOTS NCPUS; do
+		eval "[ -z \"\${$variable:-}\" ] || $variable=$cores"
+	done
+	[ -z "${SLURM_MEM_PER_NODE:-}" ] || [ "$memory" = 0 ] || SLURM_MEM_PER_NODE=$((memory / 1048576))
+	if [ "$gpus" != 0 ]; then
+		export CUDA_VISIBLE_DEVICES="${CUDA_VISIBLE_DEVICES:-$(seq -s , 0 $((gpus * lanes - 1)))}"
+		for variable in CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK; do
+			eval "devices=\${$variable:-}"
+			[ -z "$devices" ] || export "$variable=$(lane_share "$gpus" $(echo "$devices" | tr , ' '))"
+		done
+	fi
+
+	# In a session of its own, a code that signals its process group ends no other attempt.
+	set -- $(command -v setsid) /bin/sh "$dir/wrapper"
+	[ -z "$cpus" ] || ! command -v taskset >/dev/null || set -- taskset -c "$(lane_share "$cores" $cpus)" "$@"
+	exec "$@"
+}
+
+# judge_end: sets outcome after the end of the wrapper. Who sent TERM or KILL, only the batch system can say, and only
+# after the end of the batch job. So a runner with one lane ends then, and also after a kill for memory, which the
+# batch system would charge to a later attempt. With several lanes, the file left says that the batch job lives on.
+judge_end() {
+	ended_by=missing report=$dir/exit
+	[ ! -e "$report" ] || [ -s "$report" ] || report=$dir/exit.new
+	[ ! -f "$report" ] || while read -r field value; do [ "$field" != cause ] || ended_by=$value; done <"$report"
+	case $ended_by.$status in
+	missing.75) return ;; # another batch job has started the attempt
+	missing.*)
+		signal_code KILL
+		[ "$lanes" = 1 ] || kill -s KILL -- "-$wrapper" 2>/dev/null
+		;;
+	signal.* | -.137 | -.143) [ ! -e "$dir/abort" ] || return ;;
+	out-of-memory.*) [ "$lanes" = 1 ] || return ;;
+	*) return ;;
+	esac
+
+	if [ -e "$dir/abort" ] && [ "$ended_by" = missing ]; then
+		command : >"$dir/left"
+	elif [ "$lanes" = 1 ]; then
+		outcome=$((status > 128 ? status : 1))
+	else
+		sleep 1 # a batch system signals one process after the other
+		[ "$cause" != - ] || command : >"$dir/left"
+	fi
+}
+
+# run_attempt: runs in the background, and reports to the runner.
+run_attempt() {
+	pid='' caught='' cause=- outcome=0 own_group=${group:-}/consort-attempt-$key
+	@SIGNALS@
+	if [ ! -e "$dir/started" ] && echo "$name $index $id" >"$dir/packed" && [ ! -e "$dir/abort" ]; then
+		if [ "$lanes" = 1 ]; then
+			/bin/sh "$dir/wrapper" 8>&- &
+		else
+			(exec_in_lane) 8>&- &
+		fi
+		pid=$! wrapper=$!
+		[ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
+		await_code
+		judge_end
+		[ -z "${group:-}" ] || rmdir "$own_group" 2>/dev/null
+	fi
+	echo "$key $lane $outcome" >&8
+}

@@ -1,0 +1,67 @@
+package batch
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// passesUSR1 is a launcher of one task. Like srun and mpirun, it passes USR1 on to all processes of the task.
+const passesUSR1 = `setsid "$@" & trap "kill -s USR1 -- -$!" USR1; wait $! || wait $!`
+
+// TestNotice: the code gets its own signal, whatever has caused the notice.
+func TestNotice(t *testing.T) {
+	request := func(_ *testing.T, a *attempt, _ int) error { return RequestNotice(a.dir, NoticeDowntime) }
+	shells(t, func(t *testing.T, shell []string) {
+		for name, c := range map[string]struct {
+			signal, want string
+			cause        func(t *testing.T, a *attempt, wrapper int) error
+		}{
+			"request": {"INT", NoticeDowntime, request},
+			"task":    {"HUP", NoticeDowntime, request},
+			"warning": {"TERM", NoticeBatchSystem, func(_ *testing.T, _ *attempt, pid int) error {
+				return syscall.Kill(pid, syscall.SIGUSR2)
+			}},
+			"TERM to all": {"USR1", NoticeBatchSystem, func(t *testing.T, a *attempt, pid int) error {
+				err := os.WriteFile(filepath.Join(a.WorkDir, "term"), nil, 0o600)
+				a.awaitWorkFile(t, "survived")
+				return errors.Join(err, syscall.Kill(pid, syscall.SIGTERM))
+			}},
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				a := newAttempt(t, shell, "sh", "-c", "trap 'exit 85' "+c.signal+
+					`; : >up; while :; do sleep 0.05; if [ -e term ]; then kill $$; : >survived; fi; done`)
+				a.Notice, a.RunLimit = Notice{Signal: c.signal}, time.Minute
+				if a.HasTasks = name == "task"; a.HasTasks {
+					a.Args = slices.Concat([]string{"sh", "-c", passesUSR1, "launcher"}, shell,
+						Task{Dir: a.dir, OK: []int{0, 85}, NoticeSignal: c.signal}.Command()[1:], a.Args)
+				}
+				if err := RequestNotice(a.dir, ""); err != nil {
+					t.Fatal(err)
+				}
+				wrapper := a.start(t)
+				a.awaitWorkFile(t, "up")
+				if err := c.cause(t, a, wrapper.Process.Pid); err != nil {
+					t.Fatal(err)
+				}
+				_ = wrapper.Wait() // the exit file has the status
+				if status, why := a.exit(t).Status, ReadNotice(a.dir); status != 85 || why != c.want {
+					t.Errorf("status %d after the notice %q, want 85 after %q", status, why, c.want)
+				}
+			})
+		}
+	})
+}
+
+func (a *attempt) awaitWorkFile(t *testing.T, name string) {
+	t.Helper()
+	waitFor(t, func() bool {
+		_, err := os.Stat(filepath.Join(a.WorkDir, name))
+		return err == nil
+	})
+}

@@ -1,0 +1,167 @@
+package batch
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/shared/siteapi"
+)
+
+func packTracker(work string, p Partition) *Tracker {
+	t := NewTracker(TrackerConfig{Work: work, Pack: true})
+	t.capacity.Partitions = []Partition{p}
+	return t
+}
+
+func TestPlanPack(t *testing.T) {
+	node := Partition{WholeNodes: true, NodeCores: 32, NodeGPUs: 4, NodeMemory: 64 << 30}
+	for name, c := range map[string]struct {
+		partition Partition
+		spec      Spec
+		lanes     int // 0: it is not packed
+		wall      time.Duration
+	}{
+		"ordinary":        {Partition{}, Spec{RunLimit: time.Hour}, 1, 75 * time.Minute},
+		"near the limit":  {Partition{LongestWall: 63 * time.Minute}, Spec{RunLimit: time.Hour}, 1, 63 * time.Minute},
+		"at the limit":    {Partition{LongestWall: time.Hour}, Spec{RunLimit: time.Hour}, 0, 0},
+		"no run limit":    {Partition{LongestWall: time.Hour}, Spec{}, 0, 0},
+		"no limit at all": {Partition{}, Spec{}, 1, 0},
+		"tasks":           {Partition{}, Spec{Resources: siteapi.Resources{Tasks: 2}}, 0, 0},
+		"own batch job":   {Partition{}, Spec{OwnBatchJob: true}, 0, 0},
+		"checkpoints":     {Partition{}, Spec{HasCheckpoint: true}, 0, 0},
+		"cores":           {node, Spec{Resources: siteapi.Resources{Cores: 5}}, 6, 0},
+		"memory":          {node, Spec{Resources: siteapi.Resources{Cores: 1, MemoryBytes: 20 << 30}}, 3, 0},
+		"GPUs":            {node, Spec{Resources: siteapi.Resources{Cores: 1, GPUs: 2}}, 2, 0},
+	} {
+		var lanes int
+		var wall time.Duration
+		if p := packTracker(t.TempDir(), c.partition).planPack(c.spec); p != nil {
+			lanes, wall = p.lanes, p.runner.WallTime
+		}
+		if lanes != c.lanes || wall != c.wall {
+			t.Errorf("%s: %d lanes for %v, want %d for %v", name, lanes, wall, c.lanes, c.wall)
+		}
+	}
+}
+
+// TestRoundsOfRunners starts all waiting runners of 160 long jobs in each round, while cores are free.
+func TestRoundsOfRunners(t *testing.T) {
+	for cores, want := range map[int][]int{8: {8, 10}, 160: {8, 10, 22, 50, 70}} {
+		tracker, past := packTracker(t.TempDir(), Partition{}), time.Now().Add(-time.Minute)
+		plan := tracker.planPack(Spec{})
+		p := tracker.pack(plan.runner.Name)
+		p.plan = plan
+		for i := range 160 {
+			tracker.tickets[fmt.Sprint(i)] = &ticket{pack: p, written: past}
+		}
+
+		var rounds []int
+		for n := tracker.missingRunners(p); n > 0; n = tracker.missingRunners(p) {
+			rounds = append(rounds, n)
+			for range n {
+				id, r := fmt.Sprint(len(p.runners)), &runner{}
+				if len(p.runners) < cores {
+					r.started = past
+					delete(tracker.tickets, id)
+				}
+				p.runners[id] = r
+			}
+		}
+		if !slices.Equal(rounds, want) {
+			t.Errorf("%d cores: submits of %v runners, want %v", cores, rounds, want)
+		}
+	}
+}
+
+// TestRunnerSelectsTickets runs the script of a runner for a run limit of an hour. Wrappers only note their start.
+func TestRunnerSelectsTickets(t *testing.T) {
+	for name, c := range map[string]struct {
+		file   string // in the folder of the pack
+		change [2]string
+		want   string
+	}{
+		"oldest first, if the wall time allows": {want: "a c d "},
+		"another owner waits":                   {yieldFile, [2]string{"turn=", "turn=0 was="}, ""},
+		"but each runner has its turn":          {file: yieldFile, want: "a c d "},
+		"the window is over":                    {change: [2]string{"window=", "window=0 was="}},
+		"second start":                          {file: "7" + runSuffix},
+	} {
+		work := t.TempDir()
+		tracker := packTracker(work, Partition{})
+		plan := tracker.planPack(Spec{RunLimit: time.Hour})
+		write := func(path, text string) {
+			path = filepath.Join(work, path)
+			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i, job := range []string{"3600,a", "4300,b", "60,c", "3700,d", "x,e", "60,aborted"} {
+			_, dir, _ := strings.Cut(job, ",")
+			write(fmt.Sprintf("packs/%s/%d,%s.1,%s", familyOf(plan.runner.Name), i, job, dir), "")
+			write(dir+"/wrapper", fmt.Sprintf(`printf '%s '; echo cause - >"${0%%/*}/exit"`, dir))
+		}
+		write("aborted/"+abortFile, "")
+		write(filepath.Join(packsFolder, plan.runner.Name, cmp.Or(c.file, WrapperFile)), "")
+
+		script := strings.Replace(string(plan.script(work, "")), "linger=", "linger=30 was=", 1)
+		runner := exec.Command("/bin/sh", "-c", strings.Replace(script, c.change[0], c.change[1], 1))
+		runner.Env = []string{IDVariable + "=7"}
+		if out, err := runner.CombinedOutput(); err != nil || string(out) != c.want {
+			t.Errorf("%s: it ran %q, %v; want %q", name, out, err, c.want)
+		}
+	}
+}
+
+// cancelledInRunner returns a job that runs in a runner with one lane, and that is cancelled.
+func cancelledInRunner(work string) *Job {
+	j := packTracker(work, Partition{}).Follow(Spec{Name: "a", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
+	j.runner = Ref{ID: "7", Name: oneLanePrefix}
+	j.Cancel()
+	return j
+}
+
+// TestAbortWithoutRoom: a code that has used up the quota of files can be aborted.
+func TestAbortWithoutRoom(t *testing.T) {
+	work := t.TempDir()
+	fewFiles(t, work)
+	fill := exec.Command("/bin/sh", "-c", "mkdir meta; : >meta/"+packedFile+"; "+makeFiles)
+	fill.Dir = work
+	if out, err := fill.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	j := cancelledInRunner(work)
+	j.tracker.abortPacked()
+	if _, err := os.Stat(filepath.Join(j.spec.Dir, abortFile)); err != nil {
+		t.Errorf("the runner is not told: %v", err)
+	}
+}
+
+// TestAbortThatCannotBeWritten: the runner is cancelled in the end.
+func TestAbortThatCannotBeWritten(t *testing.T) {
+	j := cancelledInRunner(t.TempDir())
+	if err := os.WriteFile(j.spec.Dir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	j.tracker.abortPacked()
+	s := Status{Ref: j.runner, State: Running}
+	if j.mustEndRunner(s) {
+		t.Error("the runner is cancelled at once")
+	}
+	if !j.abortedAt.IsZero() {
+		j.abortedAt = j.abortedAt.Add(-2 * abortTime)
+	}
+	if j.tracker.abortPacked(); !j.mustEndRunner(s) {
+		t.Error("the runner is never cancelled")
+	}
+}

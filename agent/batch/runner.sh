@@ -1,0 +1,177 @@
+#!/bin/sh
+# A runner: the batch job that runs the wrappers of many Consort attempts. pack.go describes its files.
+# Inserted text is a number, or in single quotes. Every line works in any POSIX shell. Times are in units of 10 ms.
+# shellcheck disable=SC2034,SC2154,SC2317,SC2329 # the inserted parts set and use variables and functions
+
+LC_ALL=C
+PATH=/usr/bin:/bin${PATH:+:$PATH}
+umask 077
+work=@WORK@
+name=@NAME@
+pack=@PACK@
+tickets=@TICKETS@
+index=@INDEX@
+lanes=@LANES@ cores=@CORES@ gpus=@GPUS@ memory=@MEMORY@ # attempts side by side, and what each of them has
+usable=@USABLE@ # of the wall time, for run limits
+window=@WINDOW@ turn=@TURN@ linger=@LINGER@ grace=@GRACE@
+is_open=yes # it takes further attempts
+result=0
+busy=  # numbers of the lanes that have an attempt
+free=
+
+@ID@
+@LEFTOVERS@
+@LANE@
+
+# load LANE and save LANE: the variables of the attempt in a lane.
+load() { eval "pid=\$pid_$1 dir=\$dir_$1 key=\$key_$1 began=\$began_$1 look=\$look_$1 peak=\$peak_$1 end=\$end_$1"; }
+save() { eval "pid_$1=\$pid dir_$1=\$dir key_$1=\$key began_$1=\$began look_$1=\$look peak_$1=\$peak end_$1=\$end"; }
+
+# pass_on SIGNAL: some batch systems signal only the first process of a job.
+pass_on() {
+	is_open=
+	for signalled in $busy; do eval "kill -s $1 \"\$pid_$signalled\"" 2>/dev/null; done
+}
+
+# read_ticket NUMBER LIMIT KEY FOLDER...: sets key and dir, and fails if the wall time is too short for the attempt.
+read_ticket() {
+	case ${2:-x} in *[!0-9]*) return 1 ;; esac
+	[ "$#" -gt 3 ] && [ $((now - born + $2 * 100)) -le "$usable" ] || return 1
+	key=$3 dir=$work
+	shift 3
+	for part; do dir=$dir/$part; done
+}
+
+# take_tickets: fills the free lanes, with the oldest tickets first. Only one runner can remove a ticket.
+take_tickets() {
+	set -- "$tickets"/*,*
+	if [ $((now - born)) -ge "$turn" ] && [ -e "$pack/yield" ] || [ $((now - born)) -ge "$window" ]; then
+		is_open=
+	fi
+	for ticket; do
+		[ -n "$is_open" ] && [ -n "$free" ] || return 0
+		IFS=,
+		# shellcheck disable=SC2086 # the fields of the name
+		set -- ${ticket##*/}
+		unset IFS
+		if read_ticket "$@" && [ -e "$ticket" ] && rm "$ticket" 2>/dev/null; then
+			lane=${free%% *} free=${free#* }
+			run_attempt &
+			pid=$! began=$now look=$((now + 200)) peak=0 end=
+			save "$lane"
+			busy="$busy$lane "
+		fi
+	done
+}
+
+# watch_attempt LANE: ends the attempt if it is aborted, and notes its peak memory.
+watch_attempt() {
+	load "$1"
+	kill -s 0 "$pid" 2>/dev/null || echo "$key $1 1" >&8 # the lane was killed, unless it has reported already
+	command : 2>/dev/null <"$dir"                        # on NFS, only opening a folder shows new files at once
+	if [ -z "$end" ] && [ -e "$dir/abort" ]; then
+		end=$((now + grace))
+		kill -s TERM "$pid" 2>/dev/null
+		signal_code TERM
+	elif [ -n "$end" ] && [ "$now" -ge "$end" ]; then
+		signal_code KILL
+	fi
+	if [ "$now" -ge "$look" ]; then
+		look=$((now + (now - began < 3000 ? now - began : 3000)))
+		note_peak
+	fi
+	save "$1"
+}
+
+# note_peak: writes the peak memory of the largest process, in KiB. The batch system measures all attempts together.
+note_peak() {
+	find_code || return 0
+	size=$(read_leftovers status | awk '$1 == "VmHWM:" && $2 > most { most = $2 } END { printf "%.0f\n", most }')
+	[ "${size:-0}" -le "$peak" ] || { peak=$size && echo "$peak" >"$dir/peak"; }
+}
+
+# free_lane KEY LANE RESULT: handles the report of a lane. After a result other than 0, the runner ends.
+free_lane() {
+	load "$2"
+	[ "$key" = "$1" ] || return 0
+	wait "$pid"
+	key=
+	save "$2"
+	still=
+	for other in $busy; do [ "$other" = "$2" ] || still="$still$other "; done
+	busy=$still free="$free$2 "
+	[ "$3" = 0 ] || is_open='' result=$3
+	read_clock
+	active=$now
+}
+
+# await_event SECONDS: waits for the report of a lane, a signal, or the end of a pause.
+await_event() {
+	pauses=$((pauses + 1))
+	{
+		sleep "$1" 2>/dev/null || sleep 1
+		echo "pause $pauses" >&8
+	} &
+	timer=$!
+	while read -r event number outcome <&8; do
+		[ "$event" = pause ] || { free_lane "$event" "$number" "$outcome"; return; }
+		[ "$number" != "$pauses" ] || { wait "$timer"; return; }
+	done
+}
+
+# open_events: opens a named pipe for the reports of the lanes.
+open_events() {
+	for place in "${TMPDIR:-/tmp}" /dev/shm "$pack"; do
+		pipe=$place/.consort-events-$id-$$
+		mkfifo "$pipe" || continue
+		exec 8<>"$pipe"
+		rm -f "$pipe"
+		return 0
+	done
+	return 1
+}
+
+run_attempts() {
+	read_clock
+	born=$now active=$now watched=$now pauses=0 lane=0
+	while [ "$lane" -lt "$lanes" ]; do free="$free$lane " lane=$((lane + 1)); done
+	[ "$lanes" = 1 ] || divide_node
+
+	while :; do
+		read_clock
+		[ -z "$is_open" ] || [ -z "$free" ] || take_tickets
+		[ -n "$busy" ] || { [ -n "$is_open" ] && [ $((now - active)) -lt "$linger" ]; } || return 0
+		if [ $((now - watched)) -ge 200 ]; then
+			watched=$now
+			for lane in $busy; do watch_attempt "$lane"; done
+		fi
+
+		if [ -z "$is_open" ] || [ -z "$free" ] || [ $((now - active)) -ge "$linger" ]; then
+			await_event 2
+		elif [ $((now - active)) -lt 100 ]; then
+			await_event 0.1 # the site gets its next job when one has ended
+		else
+			await_event 0.5
+		fi
+	done
+}
+
+main() {
+	open_events || exit 74
+	# With noclobber, this fails at a second start, and if the agent has dismissed this runner.
+	set -C
+	command : 2>/dev/null >"$pack/$id.run" || exit 0
+	set +C
+
+	trap 'pass_on TERM' TERM
+	trap 'pass_on HUP' HUP
+	trap 'pass_on USR1' USR1
+	trap 'pass_on USR2' USR2
+	trap 'pass_on XCPU' XCPU
+	run_attempts
+	command : >"$pack/$id.end"
+	exit "$result"
+}
+
+main
+# end of the wrapper

@@ -1,0 +1,339 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"consort/agent/jobfile"
+	"consort/shared/retry"
+)
+
+const (
+	// fewRunners is how many runners of a pack may always wait in the queue.
+	fewRunners = 8
+	// pickUpTime is how long a runner that is free needs to take a ticket.
+	pickUpTime = time.Second
+	// refusedTime is how long the jobs of a pack get batch jobs of their own after its runners were refused.
+	refusedTime = 10 * time.Minute
+	// waitsInQueue is the reason for a job that waits for a runner, if there is no better one.
+	waitsInQueue = "waits in the batch queue"
+)
+
+// pack is the runners for one kind of job. The tracker's mu guards it.
+type pack struct {
+	name    string
+	plan    *packPlan          // nil: it is of an earlier run of the agent, and has got no ticket since
+	runners map[string]*runner // by id; those that the queue lists as alive, or will list
+	reason  string             // why its jobs wait
+
+	dismissed    []string  // ids of runners that have left the queue, and whose files are to be removed
+	used         time.Time // when it last had tickets or runners
+	submitted    time.Time // when runners were last submitted
+	lastStart    time.Time // of one of its jobs
+	failures     int       // runners that have ended since then without work, although there was some
+	refusedUntil time.Time
+	yieldChecked time.Time
+}
+
+// runner is a batch job of a pack.
+type runner struct {
+	known       time.Time // when it was submitted or first listed
+	started     time.Time // when its start was seen
+	isEnded     bool
+	isDismissed bool
+}
+
+// pack returns the pack with a name, which may be new. The caller holds mu.
+func (t *Tracker) pack(name string) *pack {
+	if t.packs[name] == nil {
+		t.packs[name] = &pack{name: name, runners: map[string]*runner{}, reason: waitsInQueue, used: time.Now()}
+	}
+	return t.packs[name]
+}
+
+func (r *runner) waits() bool { return r.started.IsZero() && !r.isEnded && !r.isDismissed }
+
+func (p *pack) count() (running, waiting int) {
+	for _, r := range p.runners {
+		if r.waits() {
+			waiting++
+		} else if !r.isEnded && !r.isDismissed {
+			running++
+		}
+	}
+	return running, waiting
+}
+
+// runnersFor returns how many runners it takes to start the tickets that have waited for a time. The caller holds mu.
+func (t *Tracker) runnersFor(p *pack, age time.Duration) int {
+	tickets, lanes := 0, 1
+	for _, k := range t.ticketsOf(p) {
+		if k.taken.IsZero() && !k.written.IsZero() && time.Since(k.written) >= age {
+			tickets++
+		}
+	}
+	if p.plan != nil {
+		lanes = p.plan.lanes
+	}
+	return (tickets + lanes - 1) / lanes
+}
+
+// missingRunners returns how many runners to submit. Few wait while the cluster is full. While they start, their number
+// more than doubles in each round. The caller holds mu.
+func (t *Tracker) missingRunners(p *pack) int {
+	if p.plan == nil || time.Now().Before(p.refusedUntil) {
+		return 0
+	}
+	running, waiting := p.count()
+	placement := p.plan.runner.Placement.Key()
+	// At a limit on submitted jobs, a pack that has runners leaves the next free place to others.
+	if time.Now().Before(t.runnerPause[placement]) || running+waiting > 0 && t.submitWaits(placement) {
+		return 0
+	}
+
+	needed := t.runnersFor(p, 0)
+	switch {
+	case running > 0:
+		needed = t.runnersFor(p, pickUpTime)
+	case waiting == 0 && needed < fewRunners && needed > t.runnersFor(p, burstGap) && t.runnersFor(p, maxBurstWait) == 0:
+		return 0 // more jobs are arriving, and a second submit would miss the scheduler's round
+	}
+	for _, r := range p.runners {
+		if !r.isEnded && time.Since(r.started) < pickUpTime {
+			needed--
+		}
+	}
+	return min(needed, max(fewRunners, running*5/4), maxArray) - waiting
+}
+
+// submitWaits reports whether a job of a placement waits for the submit of its own batch job. The caller holds mu.
+func (t *Tracker) submitWaits(placement string) bool {
+	return slices.ContainsFunc(t.submits, func(s *submission) bool { return s.kind.placement == placement })
+}
+
+// sendRunners submits runners, first for the pack that has the fewest.
+func (t *Tracker) sendRunners(ctx context.Context) {
+	var calls cost
+	for retry.Sleep(ctx, calls.usual) == nil {
+		t.mu.Lock()
+		packs := slices.SortedFunc(maps.Values(t.packs), func(a, b *pack) int { return len(a.runners) - len(b.runners) })
+		i := slices.IndexFunc(packs, func(p *pack) bool { return t.missingRunners(p) > 0 })
+		if i < 0 {
+			t.mu.Unlock()
+			awaitWake(ctx, t.runnersWanted, time.Minute)
+			continue
+		}
+		p, plan, n := packs[i], packs[i].plan, t.missingRunners(packs[i])
+		t.mu.Unlock()
+
+		begun := time.Now()
+		ids, err := t.submitRunners(ctx, plan, max(1, n))
+		calls.add(begun, !Result{Err: err}.isUnanswered())
+		t.doubtIDs((*Job).isNew)
+		t.noteRunners(p, ids, err)
+		wake(t.queryWanted)
+	}
+}
+
+// submitRunners submits up to n runners, as one array if that is possible. It can return both ids and an error.
+func (t *Tracker) submitRunners(ctx context.Context, plan *packPlan, n int) (ids []string, err error) {
+	if err := t.writeRunner(plan); err != nil {
+		return nil, fmt.Errorf("%w: write the script: %w", ErrRejected, err)
+	}
+	if t.arraySystem != nil && n > 1 {
+		ids, err = t.arraySystem.SubmitArray(ctx, plan.runner, n)
+		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrBusy) {
+			return ids, err
+		}
+	}
+
+	for range min(n, submitBatch) {
+		r := t.system.Submit(ctx, []Spec{plan.runner})[0]
+		if r.Err != nil {
+			return ids, r.Err
+		}
+		ids = append(ids, r.ID)
+	}
+	return ids, nil
+}
+
+// writeRunner writes the script of a pack, unless it is there: on NFS, a runner could not read on in a replaced file.
+func (t *Tracker) writeRunner(plan *packPlan) error {
+	if CheckWrapper(plan.runner.Wrapper) == nil {
+		return nil
+	}
+	if err := t.createInPacks(filepath.Join(plan.runner.Name, WrapperFile)); err != nil {
+		return err
+	}
+	indexVariable := ""
+	if t.arraySystem != nil {
+		indexVariable = t.arraySystem.IndexVariable()
+	}
+	script := plan.script(t.cfg.Work, indexVariable)
+	return jobfile.Write(filepath.Dir(plan.runner.Dir), plan.runner.Wrapper, script, 0o700)
+}
+
+// noteRunners stores the answer to a submit of runners.
+func (t *Tracker) noteRunners(p *pack, ids []string, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, placement := time.Now(), p.plan.runner.Placement.Key()
+	p.submitted = now
+	for _, id := range ids {
+		if p.runners[id] == nil {
+			p.runners[id] = &runner{known: now}
+		}
+	}
+
+	switch {
+	case err == nil:
+	case Result{Err: err}.isUnanswered(): // the queue shows them, if they exist
+		t.runnerPause[placement] = now.Add(2 * t.cfg.QueryGap)
+	case errors.Is(err, ErrBusy):
+		t.runnerPause[placement] = now.Add(busyPause)
+		if len(p.runners) == 0 {
+			t.busy[placement] = busyState{err.Error(), t.runnerPause[placement]}
+			t.setReason(p, err.Error())
+		}
+	default:
+		t.refuse(p, err.Error())
+	}
+}
+
+// setReason stores why the jobs of a pack wait. The caller holds mu.
+func (t *Tracker) setReason(p *pack, reason string) {
+	if p.reason != reason {
+		p.reason = reason
+		t.announce(p)
+	}
+}
+
+// refuse gives the jobs of a pack batch jobs of their own for a while. So each job gets its own answer, and a limit
+// that only the longer wall time of a runner exceeds stops nothing. The caller holds mu.
+func (t *Tracker) refuse(p *pack, reason string) {
+	if time.Now().After(p.refusedUntil) {
+		t.cfg.Logger.Warn("shared batch jobs do not start; jobs of this kind get their own for ten minutes",
+			"name", p.name, "reason", reason)
+	}
+	p.refusedUntil, p.failures = time.Now().Add(refusedTime), 0
+	t.announce(p)
+}
+
+// compareRunners notes what the queue's answer says about the runners, and cancels those that would find no work.
+func (t *Tracker) compareRunners(ctx context.Context, list []Status, begun time.Time) {
+	alive := map[string][]Status{}
+	for _, s := range list {
+		if s.State != Ended && isPackName(s.Name) {
+			alive[s.Name] = append(alive[s.Name], s)
+		}
+	}
+
+	var surplus []Ref
+	t.mu.Lock()
+	for name, p := range t.packs {
+		t.dropRunners(p, alive[name], begun)
+		surplus = append(surplus, t.noteListed(p, alive[name])...)
+	}
+	t.mu.Unlock()
+
+	if surplus = slices.DeleteFunc(surplus, func(r Ref) bool { return !t.dismiss(r) }); len(surplus) == 0 {
+		return
+	}
+	if err := t.system.Cancel(ctx, surplus); err != nil && ctx.Err() == nil {
+		t.cfg.Logger.Warn("cannot cancel shared batch jobs; trying again", "jobs", len(surplus), "error", err)
+	}
+}
+
+// dropRunners forgets the runners that have left the queue. The caller holds mu.
+func (t *Tracker) dropRunners(p *pack, alive []Status, begun time.Time) {
+	isAlive := map[string]bool{}
+	for _, s := range alive {
+		isAlive[s.ID] = true
+	}
+	tickets := t.ticketsOf(p)
+	for id, r := range p.runners {
+		if isAlive[id] || r.known.After(begun) {
+			continue
+		}
+		delete(p.runners, id)
+		if r.isDismissed {
+			p.dismissed = append(p.dismissed, id)
+		}
+		if p.plan != nil { // a limit on submitted jobs has room again
+			delete(t.runnerPause, p.plan.runner.Placement.Key())
+		}
+		hadWork := slices.ContainsFunc(tickets, func(k *ticket) bool { return k.job != nil && k.since.Before(r.known) })
+		if hadWork && !r.isDismissed && p.lastStart.Before(r.known) {
+			p.failures++
+		}
+	}
+	if p.failures >= maxFailedStarts {
+		t.refuse(p, "they have ended without starting a job")
+	}
+}
+
+// noteListed notes the runners that are alive, and returns the waiting ones that are not needed. The caller holds mu.
+func (t *Tracker) noteListed(p *pack, alive []Status) (surplus []Ref) {
+	var waiting []Status
+	for _, s := range alive {
+		if p.runners[s.ID] == nil { // of an earlier run of the agent, or of a submit without an answer
+			p.runners[s.ID] = &runner{known: time.Now()}
+		}
+		if s.State.waits() {
+			waiting = append(waiting, s)
+		}
+		if s.State == Stuck {
+			t.refuse(p, s.Reason)
+		}
+	}
+	if len(waiting) > 0 {
+		t.setReason(p, cmp.Or(waiting[0].Reason, waitsInQueue))
+	} else if len(alive) > 0 {
+		t.setReason(p, waitsInQueue)
+	}
+
+	// The oldest ones keep their place in the queue.
+	slices.SortStableFunc(waiting, func(a, b Status) int {
+		return cmp.Or(p.runners[a.ID].known.Compare(p.runners[b.ID].known), a.Index-b.Index)
+	})
+	needed := t.runnersFor(p, 0)
+	for _, s := range waiting {
+		if needed > 0 && s.State != Stuck && !p.runners[s.ID].isDismissed {
+			needed--
+		} else {
+			surplus = append(surplus, s.Ref)
+		}
+	}
+	return surplus
+}
+
+// dismiss makes sure that a runner never takes a ticket, so that it can be cancelled. It fails if the runner has
+// started since the queue's answer.
+func (t *Tracker) dismiss(ref Ref) bool {
+	name := filepath.Join(ref.Name, ref.ID+runSuffix)
+	err := t.inPacks(func(root *os.Root) error {
+		err := root.Mkdir(name, 0o700)
+		if info, _ := root.Lstat(name); info != nil && info.IsDir() || errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return false
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.packs[ref.Name]; p != nil && p.runners[ref.ID] != nil {
+		p.runners[ref.ID].isDismissed = true
+	}
+	return true
+}

@@ -1,0 +1,168 @@
+package slurm_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+
+	"consort/agent/batch"
+	"consort/agent/batch/batchtest"
+	"consort/agent/batch/slurm"
+	"consort/agent/batch/slurm/slurmtest"
+)
+
+// packSite is one node with two cores, in a cluster that several tests share.
+type packSite struct {
+	*batchtest.Packer
+	cluster *slurmtest.Cluster
+	system  batch.System
+	work    string
+	node    string
+}
+
+const (
+	runsLong  = "echo up; exec sleep 600"
+	waitsToGo = "echo up; while [ ! -e ../go ]; do sleep 0.1; done"
+	usesMuch  = "exec tail /dev/zero"
+)
+
+func TestPacking(t *testing.T) {
+	t.Parallel()
+	tests := map[string]func(*testing.T, packSite){
+		"RunnerDies": runnerDies, "Restart": restartWithoutPacking, "Memory": killForMemory, "WholeNode": wholeNode,
+		"Refused": refusedRunners, "Lone": loneJob,
+	}
+	cluster := slurmtest.Start(t, slurmtest.Options{
+		Nodes: len(tests), Cores: 2, NoAccounting: true,
+		Lines: []string{"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE"},
+	})
+	nodes := strings.Fields(cluster.Run("sinfo", "-hN", "-p", "main", "-o", "%N"))
+
+	var all sync.WaitGroup
+	defer all.Wait()
+	for name, test := range tests {
+		node := nodes[0]
+		nodes = nodes[1:]
+		all.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				system, work := slurm.New(slurm.Config{ConfFile: cluster.ConfFile}), t.TempDir()
+				test(t, packSite{batchtest.NewPacker(t, system, work, true), cluster.For(t), system, work, node})
+			})
+		})
+	}
+}
+
+// specs returns jobs that use the whole node.
+func (s packSite) specs(scripts ...string) (specs []batch.Spec) {
+	for _, script := range scripts {
+		spec := s.Spec(2, script)
+		spec.Placement.Options = []string{"--nodelist=" + s.node}
+		specs = append(specs, spec)
+	}
+	return specs
+}
+
+func letGo(t *testing.T, spec batch.Spec) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(spec.Dir, "go"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func runnerDies(t *testing.T, s packSite) {
+	jobs := s.SubmitAll(s.specs("true", runsLong, "true")...)
+	jobs[1].WaitState(batch.Running)
+	jobs[1].Output("up")
+	s.cluster.Run("scancel", jobs[1].Ref().ID)
+
+	jobs[1].WaitEnd(batch.Cancelled)
+	jobs[0].WaitEnd(batch.Exited)
+	if r := jobs[2].WaitEnd(batch.Exited); !r.Succeeded() || jobs[2].Ref().ID == jobs[1].Ref().ID {
+		t.Errorf("the job that waited: %+v, want a success in another batch job", r)
+	}
+}
+
+func restartWithoutPacking(t *testing.T, s packSite) {
+	specs := s.specs(runsLong, "true")
+	s.SubmitAll(specs...)[0].Output("up")
+	s.Stop()
+
+	next := batchtest.NewPacker(t, s.system, s.work, false)
+	runs, waits := next.Track(specs[0]), next.Track(specs[1])
+	for j, want := range map[*batchtest.Tracked]bool{&runs: true, &waits: false} {
+		if found, err := j.Find(t.Context()); found != want || err != nil {
+			t.Fatalf("Find of %s: %v, %v; want %v", j.Ref().Name, found, err, want)
+		}
+	}
+	runs.WaitState(batch.Running)
+	runs.Cancel()
+	runs.WaitEnd(batch.Cancelled)
+	if _, err := batch.ReadStarted(specs[1].Dir); err == nil {
+		t.Error("a job has started after Find said that the batch system does not have it")
+	}
+}
+
+func killForMemory(t *testing.T, s packSite) {
+	s.cluster.NeedCgroups(t)
+	specs := s.specs(waitsToGo, usesMuch, "exit 3")
+	jobs := s.SubmitAll(specs...)
+	jobs[0].Output("up")
+	letGo(t, specs[0])
+
+	jobs[0].WaitEnd(batch.Exited)
+	jobs[1].WaitEnd(batch.OutOfMemory)
+	jobs[2].WaitEnd(batch.Exited)
+}
+
+func wholeNode(t *testing.T, s packSite) {
+	s.cluster.NeedCgroups(t)
+	const cpus = "grep Cpus_allowed_list /proc/self/status; "
+	specs := s.specs(cpus+waitsToGo+"; until [ -s ../peak ]; do sleep 0.1; done", cpus+runsLong,
+		usesMuch, "kill -s KILL 0", "true")
+	for i := range specs {
+		specs[i].Resources.Cores, specs[i].Placement.Partition = 1, "whole"
+	}
+	jobs := s.SubmitAll(specs...)
+	if a, b := jobs[0].Output("up"), jobs[1].Output("up"); a == b && runtime.NumCPU() > 1 {
+		t.Errorf("two jobs side by side have the same cores: %q", a)
+	}
+
+	jobs[1].Cancel()
+	for i, want := range []batch.Cause{batch.Cancelled, batch.OutOfMemory, batch.Unknown, batch.Exited} {
+		if jobs[i+1].WaitEnd(want); jobs[i+1].Ref().ID != jobs[0].Ref().ID {
+			t.Errorf("job %d ran in %s, want %s", i+1, jobs[i+1].Ref().ID, jobs[0].Ref().ID)
+		}
+	}
+	letGo(t, specs[0])
+	if r := jobs[0].WaitEnd(batch.Exited); !r.Succeeded() || r.MaxRSSBytes == 0 || r.MaxRSSBytes > 10<<20 {
+		t.Errorf("the job next to them: %+v, want a success with its own small peak of memory", r)
+	}
+}
+
+func refusedRunners(t *testing.T, s packSite) {
+	var jobs []batchtest.Tracked
+	for _, spec := range s.specs("true", "true") {
+		spec.Placement.Options = []string{"--constraint=nothing"}
+		jobs = append(jobs, s.Track(spec))
+	}
+	for _, j := range jobs {
+		err := j.Submit(t.Context(), func(string) {})
+		if !errors.Is(err, batch.ErrRejected) || !strings.Contains(fmt.Sprint(err), "feature") {
+			t.Errorf("submit: %v, want the refusal of Slurm", err)
+		}
+	}
+}
+
+func loneJob(t *testing.T, s packSite) {
+	spec := s.specs("true")[0]
+	j := s.SubmitAll(spec)[0]
+	j.WaitState(batch.Ended)
+	if got := s.cluster.Run("squeue", "-h", "-t", "all", "-o", "%j %l", "-j", j.Ref().ID); got != spec.Name+" 15:00" {
+		t.Errorf("Slurm has %q, want the job's own name and 15 minutes", got)
+	}
+}

@@ -1,0 +1,265 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ticket is an attempt that waits for a runner.
+type ticket struct {
+	pack *pack
+	file string // relative to packsFolder
+
+	// The tracker's mu guards these.
+	job     *Job      // that waits in Submit; nil: none, as after a restart of the agent
+	since   time.Time // when it began to wait
+	written time.Time // zero: it is being written
+	taken   time.Time // since when its file is missing; zero: it is there
+	losses  int       // how often it was taken in vain
+	news    chan struct{}
+}
+
+// key identifies an attempt in the name of a ticket.
+func (s Spec) key() string { return fmt.Sprintf("%s.%d", s.Job, s.Epoch) }
+
+// submitPacked offers the job to runners, and waits until its wrapper has started. If isPacked is false and there
+// is no error, the job needs a batch job of its own.
+func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (isPacked bool, err error) {
+	t := j.tracker
+	if len(t.Capacity().Partitions) == 0 { // the longest wall time must be known
+		_ = t.queryCapacity(ctx) // without an answer, the job is not packed
+	}
+	plan := t.planPack(j.spec)
+	if plan == nil {
+		return false, nil
+	}
+	j.withdrawTicket()
+	k := t.newTicket(j, plan)
+	if k == nil {
+		return false, nil
+	}
+
+	if err := t.writeTicket(k); err != nil {
+		t.cfg.Logger.Warn("cannot write a ticket; the job gets a batch job of its own", "name", j.spec.Name, "error", err)
+		_ = j.unpack() // no runner has a ticket that does not exist
+		return false, nil
+	}
+	return j.awaitRunner(ctx, k, waiting)
+}
+
+// newTicket returns the ticket of a job, or nil if it has no partners or runners were refused lately.
+func (t *Tracker) newTicket(j *Job, plan *packPlan) *ticket {
+	now := time.Now()
+	dir, err := filepath.Rel(t.cfg.Work, j.spec.Dir)
+	name := fmt.Sprintf("%019d,%d,%s,%s", now.UnixNano(), wholeSeconds(j.spec.RunLimit), j.spec.key(),
+		strings.ReplaceAll(dir, "/", ","))
+	if err != nil || strings.Contains(dir, ",") || !ticketPattern.MatchString(name) {
+		return nil
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.packs[plan.runner.Name]; p != nil && now.Before(p.refusedUntil) || !t.hasPartner(j, plan) {
+		return nil
+	}
+	delete(t.bursts.expected, j.spec.Name)
+
+	p := t.pack(plan.runner.Name)
+	p.plan, p.used = plan, now
+	k := &ticket{pack: p, file: filepath.Join(familyOf(p.name), name), job: j, since: now, news: make(chan struct{}, 1)}
+	t.tickets[j.spec.key()] = k
+	j.ref.Submitted, j.acceptedAt = now, now
+	return k
+}
+
+// hasPartner reports whether another job could share a batch job with j. The caller holds mu.
+func (t *Tracker) hasPartner(j *Job, plan *packPlan) bool {
+	for name, p := range t.packs {
+		if running, waiting := p.count(); familyOf(name) == familyOf(plan.runner.Name) && running+waiting > 0 {
+			return true
+		}
+	}
+
+	own := j.spec.kind()
+	isEqual := func(k kind) bool { return k.owner == own.owner && k.resources == own.resources }
+	t.bursts.dropOld()
+	for name, e := range t.bursts.expected {
+		if name != j.spec.Name && isEqual(e.kind) {
+			return true
+		}
+	}
+	for _, other := range t.jobs {
+		if k := other.spec.kind(); other != j && !other.closed && isEqual(k) && k.placement == own.placement {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitRunner waits until the wrapper has started, or until the runners of the pack are refused.
+func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason string)) (isPacked bool, err error) {
+	t := j.tracker
+	reported := ""
+	firstReport := time.NewTimer(time.Second) // a runner that has just become free needs no explanation
+	defer firstReport.Stop()
+	for {
+		select {
+		case <-k.news:
+		case <-firstReport.C:
+		case <-ctx.Done(): // the ticket stays, as a batch job would. Cancel and Find withdraw it
+			t.mu.Lock()
+			k.job, k.since = nil, time.Now()
+			t.mu.Unlock()
+			return true, context.Cause(ctx)
+		}
+
+		t.mu.Lock()
+		isStarted, isRefused, reason := j.hasBegun(), time.Now().Before(k.pack.refusedUntil), k.pack.reason
+		if isStarted {
+			k.pack.lastStart, k.pack.failures = time.Now(), 0
+		}
+		t.mu.Unlock()
+		switch {
+		case isStarted:
+			j.withdrawTicket() // it may have been written again
+			j.setID("")
+			return true, nil
+		case isRefused:
+			return false, j.unpack()
+		case reason != reported && time.Since(k.since) >= time.Second:
+			reported = reason
+			waiting(reason)
+		}
+	}
+}
+
+// hasBegun reports whether the wrapper has started. The file started has the runner's id a moment later, unless the
+// code has damaged it. The caller holds mu.
+func (j *Job) hasBegun() bool {
+	e := &j.evidence
+	return e.started.isComplete() || e.exit != nil || e.started != nil && time.Since(j.startedSeen) >= e.queryGap
+}
+
+// unpack prepares a job with a ticket for a batch job of its own.
+func (j *Job) unpack() error {
+	isTaken := j.withdrawTicket()
+	j.tracker.mu.Lock()
+	defer j.tracker.mu.Unlock()
+	j.acceptedAt = time.Time{}
+	if isTaken {
+		return fmt.Errorf("%w: a runner took the job when the others were refused", ErrAmbiguous)
+	}
+	return nil
+}
+
+// writeTicket creates the file of a ticket.
+func (t *Tracker) writeTicket(k *ticket) error {
+	err := t.createInPacks(k.file)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err == nil {
+		k.written, k.taken = time.Now(), time.Time{}
+	}
+	wake(t.packsWanted)
+	return err
+}
+
+// withdrawTicket removes the job's ticket, if it has one. It reports whether a runner may have been faster.
+func (j *Job) withdrawTicket() (isTaken bool) {
+	t := j.tracker
+	t.mu.Lock()
+	k := t.tickets[j.spec.key()]
+	delete(t.tickets, j.spec.key())
+	isGone := k != nil && !k.taken.IsZero()
+	t.mu.Unlock()
+	return isGone || k != nil && t.removeInPacks(k.file) != nil
+}
+
+// awaitTicket is the last step of Find. Afterwards no runner starts the job, unless it has already.
+func (j *Job) awaitTicket(ctx context.Context) error {
+	if !j.withdrawTicket() {
+		return nil
+	}
+	if j.tracker.readFiles(j); j.isKnown() {
+		return nil
+	}
+	return errors.Join(j.tracker.awaitQuery(ctx), j.tracker.awaitQuery(ctx))
+}
+
+// lookForTickets notices which tickets of a family were taken, and which of their attempts have started.
+func (t *Tracker) lookForTickets(family string, tickets []*ticket) {
+	begun := time.Now()
+	names, err := t.listInPacks(family)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	isThere := map[string]bool{}
+	for _, name := range names {
+		isThere[filepath.Join(family, name)] = true
+	}
+
+	for _, k := range tickets {
+		t.mu.Lock()
+		if !k.written.IsZero() && k.written.Before(begun) {
+			note(&k.taken, !isThere[k.file])
+		}
+		j, taken := k.job, k.taken
+		t.mu.Unlock()
+		if j != nil && !taken.IsZero() {
+			t.followTaken(j, k, taken)
+		}
+	}
+}
+
+// followTaken looks for the start of a job whose ticket was taken. If there is none, the runner has probably died, and
+// the job gets its place back.
+func (t *Tracker) followTaken(j *Job, k *ticket, taken time.Time) {
+	t.readFiles(j)
+	t.mu.Lock()
+	isStarted := j.hasBegun()
+	isLost := j.evidence.started == nil && t.tickets[j.spec.key()] == k && time.Since(taken) >= t.cfg.QueryGap
+	if isLost && !isStarted {
+		if k.losses++; k.losses >= maxFailedStarts {
+			t.refuse(k.pack, "they have taken "+j.spec.Name+" several times without starting it")
+		}
+	}
+	t.mu.Unlock()
+	switch {
+	case isStarted:
+		wake(k.news)
+	case isLost:
+		if err := t.writeTicket(k); err != nil {
+			t.cfg.Logger.Debug("cannot write a ticket again", "name", j.spec.Name, "error", err)
+		}
+	}
+}
+
+// ticketsByFamily returns all tickets.
+func (t *Tracker) ticketsByFamily() map[string][]*ticket {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	families := map[string][]*ticket{}
+	for _, k := range t.tickets {
+		families[familyOf(k.pack.name)] = append(families[familyOf(k.pack.name)], k)
+	}
+	return families
+}
+
+// ticketsOf returns the tickets of a pack. The caller holds mu.
+func (t *Tracker) ticketsOf(p *pack) []*ticket {
+	return slices.DeleteFunc(slices.Collect(maps.Values(t.tickets)), func(k *ticket) bool { return k.pack != p })
+}
+
+// announce wakes all jobs that wait for the runners of a pack. The caller holds mu.
+func (t *Tracker) announce(p *pack) {
+	for _, k := range t.ticketsOf(p) {
+		wake(k.news)
+	}
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"consort/agent/agenttest"
+	"consort/shared/siteapi"
+)
+
+// testPacking kills the agent while one packed job runs and others wait. Only one runner can run at a time.
+func (w *slurmWorld) testPacking(t *testing.T) {
+	together(t, map[string]func(*testing.T){
+		"killed agent":                 func(t *testing.T) { w.testPackAdopted(t, "state") },
+		"killed agent without journal": func(t *testing.T) { w.testPackAdopted(t, "other-state") },
+		"no contact":                   w.testPackWithoutContact,
+	})
+}
+
+func (w *slurmWorld) testPackAdopted(t *testing.T, state string) {
+	s, jobs := w.newBurst(t, 4, awaitGo+agenttest.Hello, `options = ["--dependency=singleton"]`)
+	s.changeConfig(`(?m)^pack = .*$`, "pack = true")
+	s.start("agent-after-started").waitKilled()
+	s.changeConfig(`(?m)^state = .*$`, "state = '"+filepath.Join(s.dir, state)+"'")
+	s.start("")
+
+	for _, j := range jobs {
+		j.release()
+	}
+	completed := 0
+	for _, j := range jobs {
+		job := j.wait("the end", func(job agenttest.Job) bool { return job.EndReported })
+		switch isReturned := job.Returned != "" && state != "state"; {
+		case job.Phase == "COMPLETED" && j.starts() == 1:
+			completed++
+		case !isReturned || j.starts() != 0:
+			t.Errorf("%s %q after %d starts; want one start and COMPLETED, or none and the lease back",
+				job.Phase, job.Message, j.starts())
+		}
+	}
+	if _, err := os.Stat(filepath.Join(s.work, "packs")); completed == 0 || err != nil {
+		t.Errorf("%d jobs have completed, and the folder of packs: %v; want some packed jobs", completed, err)
+	}
+	eventually(t, "the removal of the folders of packs", func() string {
+		left, _ := filepath.Glob(filepath.Join(s.work, "packs", "*"))
+		return strings.Join(left, " ")
+	})
+}
+
+// testPackWithoutContact: jobs that wait for a runner end if the lease requires contact, as those in the queue do. The
+// coordinators may have given them to another site.
+func (w *slurmWorld) testPackWithoutContact(t *testing.T) {
+	s := w.newSite(t, `options = ["--begin=now+900"]`)
+	s.owner = "ann"
+	s.changeConfig(`(?m)^pack = .*$`, "pack = true")
+	needsContact := func(lease *siteapi.Lease) { lease.SilenceSeconds = 15 }
+	jobs := []*slurmJob{s.run(t, agenttest.Hello, needsContact), s.run(t, agenttest.Hello, needsContact)}
+	s.start("")
+	for _, j := range jobs {
+		j.waitReason("BeginTime")
+	}
+
+	s.SetFault(func(*http.Request) agenttest.Fault { return agenttest.Cut })
+	s.CutConnections()
+	eventually(t, "the removal of the tickets", func() string {
+		left, _ := filepath.Glob(filepath.Join(s.work, "packs", "*", "*,*"))
+		return strings.Join(left, " ")
+	})
+	eventually(t, "a cancel", func() string {
+		if s.calls("scancel") == 0 {
+			return "there was none"
+		}
+		return ""
+	})
+
+	s.SetFault(nil)
+	for _, j := range jobs {
+		job := j.wait("the end", func(job agenttest.Job) bool { return job.EndReported || j.starts() > 0 })
+		if job.Class != "lost" || j.starts() != 0 {
+			t.Errorf("%s %q after %d starts, want lost and none", job.Class, job.Message, j.starts())
+		}
+	}
+}

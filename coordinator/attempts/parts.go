@@ -1,0 +1,106 @@
+package attempts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/command"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/filelist"
+	"consort/shared/siteapi"
+)
+
+// stop ends an attempt that was a part of a job with checkpoints. The manifest of the request is its checkpoint.
+func (s *Service) stop(ctx context.Context, a Attempt, r siteapi.FailRequest) (siteapi.Answer, error) {
+	stop, err := s.readStop(ctx, a, r)
+	if err != nil { // if files are missing, the agent sends them again
+		return siteapi.Answer{}, err
+	}
+	return s.end(ctx, a, ending{facts: r.Facts, fragment: r.Fragment},
+		func(f *command.Facts, signed *command.Fragment, _ *command.Manifest) proto.Message {
+			return &command.FailAttempt{
+				Job: a.Job, Epoch: a.Epoch, Site: a.Site, Message: command.Clip(r.Message, maxMessage),
+				Facts: f, Fragment: signed, Stop: stop,
+			}
+		})
+}
+
+func (s *Service) readStop(ctx context.Context, a Attempt, r siteapi.FailRequest) (*command.Stop, error) {
+	d, err := s.definitionOf(ctx, a)
+	switch {
+	case errors.Is(err, command.ErrStale): // apply answers a repeated request, and refuses any other
+		return new(command.Stop), nil
+	case err != nil:
+		return nil, err
+	case d.Checkpoint == nil:
+		return nil, fmt.Errorf("%w: the definition has no checkpoints", command.ErrInvalid)
+	case r.Parts == 0:
+		return new(command.Stop), nil
+	}
+
+	var entries []filelist.Entry
+	var paths []string
+	manifest, err := s.readParts(ctx, a, r.Parts, r.Hash, func(files []*command.File) error {
+		for _, f := range files {
+			if f.Output != definition.CheckpointOutput || f.Stayed || len(entries) == definition.MaxCheckpointFiles {
+				return fmt.Errorf("%w: %.256q cannot be in the checkpoint", command.ErrInvalid, f.Path)
+			}
+			entries, paths = append(entries, filelist.Entry{Path: f.Path, SHA256: f.Sha256, Size: f.Size}), append(paths, f.Path)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	list, err := filelist.New(entries)
+	if err := errors.Join(err, d.CheckCheckpointPaths(paths, nil)); err != nil {
+		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
+	}
+	return &command.Stop{Manifest: manifest, Checkpoint: &command.Checkpoint{
+		Epoch: a.Epoch, Sha256: filelist.Hash(list.Text()), Size: list.Size(), Files: int64(list.Files()),
+	}}, nil
+}
+
+// addCheckpoint adds to a lease what the earlier parts of its job have left.
+func addCheckpoint(v *state.View, j *state.Job, l *siteapi.Lease) error {
+	l.RunLimitSeconds = j.RunLimitLeft()
+	l.EarlierSeconds = j.RunLimitSeconds - l.RunLimitSeconds
+	files, err := v.CheckpointFiles(j)
+	for _, f := range files {
+		l.Checkpoint = append(l.Checkpoint, siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+	}
+	return err
+}
+
+// maxListBytes is the size of the lists of checkpoints after which the answer to a poll gets no more leases. The answer
+// must fit into a message between nodes.
+const maxListBytes = 1 << 20
+
+// checkpointListBytes estimates the size of a lease's list of checkpoint files.
+func checkpointListBytes(l *siteapi.Lease) (bytes int) {
+	const perFile = 120 // for hash, size and keys
+	for _, f := range l.Checkpoint {
+		bytes += len(f.Path) + perFile
+	}
+	return bytes
+}
+
+// nextDowntime returns when the current or next planned downtime of a site begins, or zero.
+func (s *Service) nextDowntime(name string) (start time.Time, err error) {
+	err = s.cfg.State.View(func(v *state.View) error {
+		site, err := v.Site(name)
+		if err != nil {
+			return err
+		}
+		if all := site.DowntimesFrom(s.cfg.Now().UnixMicro()); len(all) > 0 {
+			start = time.UnixMicro(all[0].StartUs).UTC()
+		}
+		return nil
+	})
+	return start, err
+}

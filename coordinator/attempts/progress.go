@@ -1,0 +1,143 @@
+package attempts
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"consort/coordinator/replica"
+	"consort/coordinator/state"
+	"consort/coordinator/watch"
+	"consort/shared/progress"
+	"consort/shared/siteapi"
+	"consort/shared/uws"
+)
+
+const (
+	// progressAtOnce is how many reports a follower gets with one call.
+	progressAtOnce = 200
+	// pruneEvery is the shortest time between two searches for the reports of attempts that have ended.
+	pruneEvery = time.Minute
+)
+
+// Progress keeps what running codes report about their progress. It is only in memory, and never in the Raft log: the
+// leader gets each report, and the other nodes copy it. So reading it costs no call. Sites repeat their reports.
+type Progress struct {
+	hub     *watch.Hub
+	active  func(job string) *state.ActiveJob
+	changes *watch.Changes // by job
+
+	storeAtLeader func(context.Context, attemptProgress) (struct{}, error) // see Share
+
+	mu     sync.RWMutex
+	byJob  map[string]attemptProgress
+	pruned time.Time
+}
+
+// attemptProgress is the last report of an attempt.
+type attemptProgress struct {
+	Attempt siteapi.AttemptRef
+	Owner   string
+	Report  progress.Report
+}
+
+// progressNews are the reports that a follower does not have yet.
+type progressNews struct {
+	Reports []attemptProgress
+	Next    watch.Cursor
+}
+
+// NewProgress returns an empty Progress. active returns a job that has not ended, or nil.
+func NewProgress(hub *watch.Hub, active func(job string) *state.ActiveJob) *Progress {
+	return &Progress{hub: hub, active: active, changes: watch.NewChanges(), byJob: map[string]attemptProgress{}}
+}
+
+// Of returns the last report of a job's code. It is zero if there is none, or if the code does not run.
+func (p *Progress) Of(j *state.Job) progress.Report {
+	if phase := uws.Phase(j.GetPhase()); phase != uws.Executing && phase != uws.Suspended {
+		return progress.Report{}
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if known := p.byJob[j.Id]; known.Attempt.Epoch == j.Epoch {
+		return known.Report
+	}
+	return progress.Report{}
+}
+
+// store keeps a report, and wakes those who follow its job.
+func (p *Progress) store(news attemptProgress) {
+	job := news.Attempt.Job
+	p.mu.Lock()
+	p.prune()
+	old := p.byJob[job]
+	isNew := old.Attempt.Epoch < news.Attempt.Epoch || old.Attempt == news.Attempt && !old.Report.Equal(news.Report)
+	if isNew {
+		p.byJob[job] = news
+		p.changes.Mark(job)
+	}
+	p.mu.Unlock()
+
+	if isNew {
+		p.hub.Publish([]watch.Event{{Job: job, Owner: watch.Owner(news.Owner)}})
+	}
+}
+
+// prune removes the reports of jobs that have ended. The caller holds mu.
+func (p *Progress) prune() {
+	if time.Since(p.pruned) < pruneEvery {
+		return
+	}
+	p.pruned = time.Now()
+	for job := range p.byJob {
+		if p.active(job) == nil {
+			delete(p.byJob, job)
+			p.changes.Forget(job)
+		}
+	}
+}
+
+// Share connects the nodes. It must be called first. It returns a function that copies the reports of the leader while
+// another node leads, until its context ends.
+func (p *Progress) Share(r *replica.Replica) (follow func(context.Context)) {
+	p.storeAtLeader = replica.AtLeader(r, "progress/store", func(_ context.Context, a attemptProgress) (struct{}, error) {
+		p.store(a)
+		return struct{}{}, nil
+	})
+	ask := replica.AtLeader(r, "progress/news", p.newsSince)
+
+	return func(ctx context.Context) {
+		var news progressNews
+		r.WhileFollowing(ctx, func(ctx context.Context) (err error) {
+			news, err = ask(ctx, news.Next)
+			for _, report := range news.Reports {
+				p.store(report)
+			}
+			return err
+		})
+	}
+}
+
+func (p *Progress) newsSince(ctx context.Context, after watch.Cursor) (progressNews, error) {
+	jobs, next := p.changes.Since(ctx, after, progressAtOnce)
+	news := progressNews{Next: next}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for _, job := range jobs {
+		if report, ok := p.byJob[job]; ok {
+			news.Reports = append(news.Reports, report)
+		}
+	}
+	return news, nil
+}
+
+// StoreProgress receives what the code of an attempt reports about its progress.
+func (s *Service) StoreProgress(ctx context.Context, a Attempt, r siteapi.ProgressRequest) (siteapi.Answer, error) {
+	j, _, err := s.openAttempt(ctx, a)
+	if err != nil {
+		return siteapi.Answer{}, err
+	}
+	ref := siteapi.AttemptRef{Job: j.Id, Epoch: j.Epoch}
+	_, err = s.cfg.Progress.storeAtLeader(ctx, attemptProgress{ref, j.Owner, progress.Report(r).Clean()})
+	return siteapi.Answer{Phase: j.Phase}, err
+}

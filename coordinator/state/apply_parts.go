@@ -1,0 +1,105 @@
+package state
+
+import (
+	"fmt"
+	"time"
+
+	"consort/coordinator/command"
+	"consort/shared/config"
+	"consort/shared/definition"
+	"consort/shared/ids"
+	"consort/shared/uws"
+)
+
+// A job with checkpoints runs in parts. An attempt that is stopped ends a part. The files of its checkpoint are its
+// manifest, which no purge removes while the job continues from it.
+
+// maxFruitlessParts is after how many parts in a row without a new checkpoint a job is held.
+const maxFruitlessParts = 3
+
+// RunLimitLeft returns the seconds of a job's run limit that its stopped parts have left: at least 1. 0: no limit.
+func (j *Job) RunLimitLeft() int64 {
+	if j.RunLimitSeconds == 0 {
+		return 0
+	}
+	return max(1, j.RunLimitSeconds-j.StoppedPartsMs/1000)
+}
+
+// beginPart notes in a new attempt where it continues.
+func beginPart(j *Job, a *Attempt) {
+	if j.StoppedParts > 0 {
+		a.Part, a.Continues, a.EarlierPartsMs = j.StoppedParts+1, j.Checkpoint.GetEpoch(), j.StoppedPartsMs
+	}
+}
+
+// checkStop refuses a checkpoint that differs from the staged files. The next attempt may read all of these, but only
+// those of stop were checked. stop may be nil.
+func (t *tx) checkStop(j *Job, a *Attempt, stop *command.Stop) *command.Result {
+	c := stop.GetCheckpoint()
+	if c == nil {
+		return nil
+	}
+	if c.Epoch != a.Epoch || !ids.ValidSHA256(c.Sha256) || c.Size < 0 || stop.Manifest.GetParts() == 0 {
+		return refuseJob(j, command.Result_INVALID, "the checkpoint is malformed")
+	}
+	if _, hasMore := t.getBytes(keyPartHash(a.Job, a.Epoch, stop.Manifest.Parts)); hasMore {
+		return refuseJob(j, command.Result_INCOMPLETE, "more parts are staged than the checkpoint has")
+	}
+	return t.checkManifest(j, a, stop.Manifest)
+}
+
+// stopPart decides what happens to a job whose attempt was stopped: it is queued for its next part, waits for its user,
+// or has used up its run limit.
+func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
+	_, wallMs := runOf(j, a, t.now)
+	j.StoppedPartsMs += max(wallMs, 1000) // so the run limit also limits the number of parts
+	j.StoppedParts++
+	j.FruitlessParts++
+	a.Part, a.Class = j.StoppedParts, ""
+	switch {
+	case saved == nil:
+	case saved.Sha256 == j.Checkpoint.GetSha256():
+		a.Message = command.Clip(a.Message+", with the same checkpoint as before", maxReason)
+	default:
+		t.dropCheckpoint(j)
+		j.Checkpoint, a.Checkpoint, j.FruitlessParts, j.FailedAttempts = saved, saved, 0, 0
+	}
+
+	switch {
+	case j.RunLimitSeconds > 0 && j.StoppedPartsMs/1000 >= j.RunLimitSeconds:
+		limit := config.Duration(time.Duration(j.RunLimitSeconds) * time.Second)
+		t.endJob(j, uws.Aborted, "the job reached its run limit of "+limit.Text())
+		j.OverRunLimit = true
+	case j.FruitlessParts >= maxFruitlessParts:
+		holdJob(j, fmt.Sprintf("%d parts in a row left no new checkpoint; the last one was %s", j.FruitlessParts, a.Message))
+		j.Failure = &Failure{Class: string(definition.ClassStopped), Message: j.Reason}
+	default:
+		if phase(j) != uws.Queued {
+			setPhase(j, uws.Queued)
+			j.QueuedUs = t.now
+		}
+		j.Reason = command.Clip(fmt.Sprintf("part %d was %s", a.Part, a.Message), maxReason)
+	}
+}
+
+// dropCheckpoint requests the removal of a job's checkpoint, if it has one. The caller saves the job.
+func (t *tx) dropCheckpoint(j *Job) {
+	if j.Checkpoint != nil {
+		j.PurgedEpoch, j.Checkpoint = min(j.PurgedEpoch, j.Checkpoint.Epoch-1), nil
+		t.putIndex(keyPurge(j.Id))
+	}
+}
+
+// CheckpointFiles returns the files and folders of the checkpoint from which a job continues.
+func (v *View) CheckpointFiles(j *Job) (files []*command.File, _ error) {
+	if j.Checkpoint == nil {
+		return nil, nil
+	}
+	for part, err := range v.ManifestParts(j.Id, j.Checkpoint.Epoch, 0) {
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, part.Files...)
+	}
+	return files, nil
+}

@@ -1,0 +1,318 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"consort/agent"
+	"consort/coordinator/auth"
+	"consort/shared/retry"
+	"consort/shared/userapi"
+)
+
+// The work of measureShort.
+const (
+	shortJobs  = 160
+	shortTime  = 2 * time.Second
+	shortCores = 8
+	shortIdeal = shortJobs * shortTime / shortCores
+)
+
+// delayFilter lets each batch job wait 30 s, apart from the one by which slurm-up checks the cluster.
+const delayFilter = `function slurm_job_submit(job, partitions, uid)
+	if job.name ~= "up" then job.begin_time = os.time() + 30 end
+	return slurm.SUCCESS
+end
+function slurm_job_modify(job, record, partitions, uid) return slurm.SUCCESS end`
+
+//go:embed short.py
+var daskScript string
+
+// shortCluster is a Slurm cluster with its default intervals.
+type shortCluster struct {
+	bench *bench
+	state string
+}
+
+// shortRun is how some program has done the work.
+type shortRun struct {
+	took      time.Duration
+	done      int // jobs; fewer than all if the run was stopped
+	batchJobs int
+}
+
+func (r shortRun) String() string {
+	if r.done < shortJobs {
+		return fmt.Sprintf("stopped after %s, with %d jobs done", seconds(r.took), r.done)
+	}
+	return fmt.Sprintf("%s, %d batch jobs", seconds(r.took), r.batchJobs)
+}
+
+// over returns how many times as fast the run is as one that takes a time.
+func (r shortRun) over(other time.Duration) float64 { return other.Seconds() / r.took.Seconds() }
+
+// The sites of measureShort. A roomy one gets all jobs at once, as an array and Dask do.
+var (
+	roomySite  = agent.Batch{System: "slurm", Slots: shortJobs, Cores: shortJobs, MemoryBytes: 1 << 40}
+	packedSite = agent.Batch{System: "slurm", Slots: shortJobs, Cores: shortJobs, MemoryBytes: 1 << 40, Pack: true}
+	newSite    = agent.Batch{System: "slurm", Pack: true} // as enroll writes it
+)
+
+// measureShort measures many short jobs on a free cluster, and on one with a long queue and a limit on submitted jobs.
+// Without packing, the second takes a quarter of an hour and is almost idle. So it runs meanwhile on a third cluster.
+func measureShort(ctx context.Context, b *bench) (err error) {
+	python, err := findDask(ctx)
+	if err != nil {
+		return err
+	}
+	var clusters [3]shortCluster
+	for i := range clusters {
+		clusters[i] = shortCluster{b, filepath.Join(b.dir, fmt.Sprint("slurm", i))}
+		defer func() { err = errors.Join(err, runCommand("scripts/sites/slurm-down", clusters[i].state)) }()
+		if err := clusters[i].start(ctx, i); err != nil {
+			return err
+		}
+	}
+
+	var slow shortRun
+	var background errgroup.Group
+	slowCtx, stopSlow := context.WithCancel(ctx)
+	defer func() { stopSlow(); _ = background.Wait() }() // an error before has priority
+	begin := time.Now()
+	background.Go(func() (err error) {
+		slow, err = clusters[2].runConsort(slowCtx, roomySite)
+		return err
+	})
+
+	if err := clusters[0].measureFree(ctx, python); err != nil {
+		return err
+	}
+	packed, err := clusters[1].measureBusy(ctx, python)
+	if err != nil {
+		return err
+	}
+	if b.quick {
+		defer time.AfterFunc(time.Until(begin.Add(packed.took*11/2)), stopSlow).Stop()
+	}
+	if err := cmp.Or(background.Wait(), ctx.Err()); err != nil {
+		return err
+	}
+	b.table.addWithCeiling("the same with packing; against without", packed.String(), slow.String(),
+		packed.over(slow.took), 5)
+	return nil
+}
+
+func (c shortCluster) measureFree(ctx context.Context, python string) error {
+	var array, dask, plain, packed, few shortRun
+	for _, step := range []func() error{
+		func() (err error) { packed, err = c.runConsort(ctx, packedSite); return err },
+		func() (err error) { few, err = c.runConsort(ctx, newSite); return err },
+		func() (err error) { dask, err = c.runDask(ctx, python); return err },
+		func() (err error) { array, err = c.runArray(ctx); return err },
+		func() (err error) { plain, err = c.runConsort(ctx, roomySite); return err },
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+
+	t := &c.bench.table
+	add := func(name string, r shortRun, target float64) {
+		t.addWithCeiling(name, r.String(), seconds(shortIdeal), r.over(shortIdeal), target)
+	}
+	work := fmt.Sprintf("%d jobs of %v on %d cores", shortJobs, shortTime, shortCores)
+	add(work+": a bare array; against the ideal", array, 0)
+	add("the same with dask-jobqueue", dask, 0)
+	add("the same with Consort, without packing", plain, 0)
+	add("the same with packing", packed, 0.85)
+	add(fmt.Sprintf("the same with packing and only %d slots", shortCores), few, 0)
+	addWithLimit(t, "batch jobs with packing", int64(packed.batchJobs), 20, func(n int64) string { return fmt.Sprint(n) })
+	t.addWithCeiling("with packing; against dask-jobqueue", seconds(packed.took), seconds(dask.took),
+		packed.over(dask.took), 0.95)
+	return nil
+}
+
+func (c shortCluster) measureBusy(ctx context.Context, python string) (shortRun, error) {
+	dask, err := c.runDask(ctx, python)
+	if err != nil {
+		return shortRun{}, err
+	}
+	c.bench.table.addFigure("each batch job waits 30 s, and a user may have 10: dask-jobqueue", dask.String())
+	return c.runConsort(ctx, packedSite)
+}
+
+// findDask returns a Python that has dask-jobqueue. It installs one from conda-forge, unless CONSORT_DASK names one.
+func findDask(ctx context.Context) (string, error) {
+	prefix, err := filepath.Abs(cmp.Or(os.Getenv("CONSORT_DASK"), ".cache/dask"))
+	python := filepath.Join(prefix, "bin", "python")
+	if _, missing := os.Stat(python); err != nil || missing == nil {
+		return python, err
+	}
+	out, err := exec.CommandContext(ctx, "micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge",
+		"dask-jobqueue").CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("install dask-jobqueue with micromamba: %w: %s", err, bytes.TrimSpace(out))
+	}
+	return python, nil
+}
+
+// start starts cluster number i. All but the first have the long queue and the limit.
+func (c shortCluster) start(ctx context.Context, i int) error {
+	if err := os.Chmod(c.bench.dir, 0o755); err != nil { // Slurm's own account must reach its folder
+		return err
+	}
+	words := []string{"env", "TUNED=0", "MINJOBAGE=3600", "NODES=1", fmt.Sprint("CPUS=", shortCores), "MEMORY=8000"}
+	if i > 0 {
+		words = append(words, "FILTER="+delayFilter, "EXTRA=AccountingStorageEnforce=limits")
+	}
+	words = append(words, "scripts/sites/slurm-up", c.state, fmt.Sprint("short", i), fmt.Sprint(17840+40*i))
+	_, err := c.run(ctx, words...)
+	if err == nil && i > 0 {
+		_, err = c.run(ctx, "sh", "-c", `sacctmgr -i modify user "$(id -un)" set MaxSubmitJobs=10`)
+	}
+	return err
+}
+
+func (c shortCluster) variable() string {
+	return "SLURM_CONF=" + filepath.Join(c.state, "etc", "slurm.conf")
+}
+
+func (c shortCluster) run(ctx context.Context, words ...string) (string, error) {
+	var problems bytes.Buffer
+	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), c.variable()), &problems
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", words[0], err, bytes.TrimSpace(problems.Bytes()))
+	}
+	return string(out), nil
+}
+
+// measure runs work on the empty cluster, and counts its batch jobs: also those that were cancelled while they waited.
+func (c shortCluster) measure(ctx context.Context, work func() (shortRun, error)) (shortRun, error) {
+	seen := map[string]bool{}
+	look := func(states string) (int, error) {
+		out, err := c.run(context.WithoutCancel(ctx), "squeue", "--noheader", "--array", "--states="+states, "--format=%i")
+		for id := range strings.FieldsSeq(out) {
+			seen[id] = true
+		}
+		return strings.Count(out, "\n"), err
+	}
+	for {
+		alive, err := look("PD,R,CG")
+		if err == nil && alive == 0 {
+			break
+		}
+		if _, cancelErr := c.run(ctx, "scancel", "--me"); cmp.Or(err, cancelErr, retry.Sleep(ctx, time.Second)) != nil {
+			return shortRun{}, cmp.Or(err, cancelErr, ctx.Err())
+		}
+	}
+	_, err := look("all")
+	before := len(seen)
+
+	var watcher errgroup.Group
+	watching, stop := context.WithCancel(ctx)
+	watcher.Go(func() (err error) {
+		for err == nil && retry.Sleep(watching, 3*time.Second) == nil {
+			_, err = look("PD") // Slurm keeps no trace of a cancelled member of an array
+		}
+		return err
+	})
+	r, workErr := work()
+	stop()
+	err = errors.Join(err, workErr, watcher.Wait())
+	_, lookErr := look("all")
+	r.batchJobs = len(seen) - before
+	return r, errors.Join(err, lookErr)
+}
+
+// runArray takes the time up to the last line of the last job, because sbatch --wait notices the end late.
+func (c shortCluster) runArray(ctx context.Context) (shortRun, error) {
+	return c.measure(ctx, func() (shortRun, error) {
+		ends, begin := filepath.Join(c.bench.dir, "ends"), time.Now()
+		_, err := c.run(ctx, "sbatch", "--wait", fmt.Sprint("--array=1-", shortJobs), "--mem=16M", "--output=/dev/null",
+			fmt.Sprintf("--wrap=sleep %v; echo >>'%s'", shortTime.Seconds(), ends))
+		info, statErr := os.Stat(ends)
+		if err := cmp.Or(err, statErr); err != nil {
+			return shortRun{}, err
+		}
+		return shortRun{took: info.ModTime().Sub(begin), done: int(info.Size())}, nil
+	})
+}
+
+func (c shortCluster) runDask(ctx context.Context, python string) (shortRun, error) {
+	return c.measure(ctx, func() (shortRun, error) {
+		out, err := c.run(ctx, python, "-c", daskScript, c.bench.dir, fmt.Sprint(shortJobs),
+			fmt.Sprint(shortTime.Seconds()), fmt.Sprint(shortCores))
+		if err != nil {
+			return shortRun{}, err
+		}
+		took, err := strconv.ParseFloat(strings.TrimSpace(out), 64)
+		return shortRun{took: time.Duration(took * float64(time.Second)), done: shortJobs}, err
+	})
+}
+
+// runConsort takes the time from the first request until all jobs are COMPLETED, or until ctx ends.
+func (c shortCluster) runConsort(ctx context.Context, room agent.Batch) (r shortRun, err error) {
+	dir, err := c.bench.scratch("short")
+	if err != nil {
+		return r, err
+	}
+	codes, err := writeStampScript(dir, fmt.Sprintln("sleep", shortTime.Seconds()))
+	if err != nil {
+		return r, err
+	}
+	s, err := c.bench.coordinator(dir, auth.HashToken(operator), "definitions = ['"+codes+"']")
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, s.stop()) }()
+	file, err := enrolSite(ctx, s, "stamp", room)
+	if err != nil {
+		return r, err
+	}
+	site, err := startProcess(dir, nil, "/usr/bin/env", c.variable(), filepath.Join(c.bench.bin, "consort-agent"), "run",
+		"--config", file)
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, site.stop()) }()
+
+	if err := retry.Sleep(ctx, 3*time.Second); err != nil { // until the site is online
+		return r, err
+	}
+	return c.measure(ctx, func() (shortRun, error) { return runShortJobs(ctx, s) })
+}
+
+func runShortJobs(ctx context.Context, s *server) (r shortRun, err error) {
+	begin := time.Now()
+	jobs := make([]userapi.Ref, shortJobs)
+	for i := range jobs {
+		if jobs[i], err = s.submit(ctx, "stamp", false, "EXECUTIONDURATION=600"); err != nil {
+			return r, err
+		}
+	}
+	for _, job := range jobs {
+		if err = s.waitCompleted(ctx, job); err != nil {
+			break
+		}
+		r.done++
+	}
+	r.took = time.Since(begin)
+	if ctx.Err() != nil {
+		return r, nil
+	}
+	return r, err
+}

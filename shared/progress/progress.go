@@ -1,0 +1,142 @@
+// Package progress reads what a code writes into its progress file, and formats it as text. Package agent/attempt sends
+// it to the coordinators, and coordinator/attempts keeps it.
+package progress
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"consort/shared/terminal"
+	"consort/shared/usertext"
+)
+
+// MaxText is the greatest length of Report.Text, in characters.
+const MaxText = 200
+
+// Report is how far a running code has come, by its own account. The zero value is no report.
+type Report struct {
+	Fraction *float64 `json:"fraction,omitempty"` // 0 to 1; absent if the code has written only text
+	Text     string   `json:"text,omitempty"`     // what the code does: one line of plain text
+}
+
+// IsZero reports whether there is nothing to show.
+func (r Report) IsZero() bool { return r.Fraction == nil && r.Text == "" }
+
+// Equal reports whether two reports are the same.
+func (r Report) Equal(other Report) bool {
+	if r.Fraction == nil || other.Fraction == nil {
+		return r == other
+	}
+	return *r.Fraction == *other.Fraction && r.Text == other.Text
+}
+
+// Clean returns the report with a fraction from 0 to 1, and with one short line without control characters.
+func (r Report) Clean() Report {
+	if r.Fraction != nil {
+		r.Fraction = new(min(max(*r.Fraction, 0), 1))
+	}
+	r.Text = terminal.Text([]byte(r.Text))
+	if text := []rune(r.Text); len(text) > MaxText {
+		r.Text = string(text[:MaxText-1]) + "…"
+	}
+	return r
+}
+
+// Percent returns the fraction in whole per cent, 0 if there is none. It rounds down, so 100 means done.
+func (r Report) Percent() int {
+	if r.Fraction == nil {
+		return 0
+	}
+	return int(*r.Fraction*100 + 1e-9) // 0.29 * 100 is less than 29
+}
+
+// String returns a text such as "40% fitting".
+func (r Report) String() string {
+	if r.Fraction == nil {
+		return r.Text
+	}
+	return strings.TrimSpace(fmt.Sprintf("%d%% %s", r.Percent(), r.Text))
+}
+
+// Bar returns a text such as "[####------] 40% fitting".
+func (r Report) Bar() string {
+	if r.Fraction == nil {
+		return r.Text
+	}
+	const width = 10
+	done := min(max(r.Percent()*width/100, 0), width)
+	return "[" + strings.Repeat("#", done) + strings.Repeat("-", width-done) + "] " + r.String()
+}
+
+// Parse reads the content of a progress file, or its end. The last line counts. If it has no amount, the amount of an
+// earlier line stays. A last line without a line end may be half written, so it counts only if it is the only line.
+func Parse(data []byte) Report {
+	text := strings.ReplaceAll(usertext.Decode(data), "\x00", "") // a network file system shows unwritten parts as NUL
+	if end := strings.LastIndexByte(text, '\n'); end >= 0 && strings.TrimSpace(text[:end]) != "" {
+		text = text[:end]
+	}
+
+	var last Report
+	for _, line := range slices.Backward(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })) {
+		r := parseLine(terminal.Text([]byte(line)))
+		if last.IsZero() {
+			last = r
+		}
+		if last.Fraction = r.Fraction; r.Fraction != nil {
+			break
+		}
+	}
+	return last.Clean()
+}
+
+const (
+	number    = `((?:\d+(?:[.,]\d*)?|\.\d+)(?:[eEdD][-+]?\d+)?)`
+	wordStart = `(?:^|[\s(\[:=])`
+	wordEnd   = `(?:$|[\s)\]]|[:,;.](?:\s|$))`
+)
+
+var (
+	percentForm  = regexp.MustCompile(wordStart + number + `[\s\p{Zs}]*%`)
+	ratioForm    = regexp.MustCompile(wordStart + number + `(?:\s*/\s*|\s+of\s+)` + number + wordEnd)
+	fractionForm = regexp.MustCompile(`^` + number + `(?:$|[\s\p{Zs}:,;])`)
+
+	numberSpelling = strings.NewReplacer(",", ".", "d", "e", "D", "e") // Fortran writes 0.4D+00
+)
+
+// parseLine reads one line. An amount at its start wins, and is not a part of the text. Percentages and ratios can also
+// be within the text, as in "step 3/10".
+func parseLine(line string) Report {
+	within := Report{Text: line}
+	for _, form := range []*regexp.Regexp{percentForm, ratioForm, fractionForm} {
+		found := form.FindStringSubmatch(line)
+		if found == nil {
+			continue
+		}
+		done, total := readNumber(found[1]), 1.0
+		switch form {
+		case percentForm:
+			total = 100
+		case ratioForm:
+			total = readNumber(found[2])
+		}
+
+		fraction := done / total
+		switch {
+		case !(fraction <= 1.001): // a sum of steps can be a little above 1. The comparison is also false for NaN
+		case strings.HasPrefix(line, found[1]) && strings.HasPrefix(line, found[0]):
+			return Report{&fraction, strings.TrimLeft(line[len(found[0]):], " :,;")}
+		case within.Fraction == nil:
+			within.Fraction = &fraction
+		}
+	}
+	return within
+}
+
+// readNumber reads what the pattern number matches. A number that is too large is infinite.
+func readNumber(text string) float64 {
+	n, _ := strconv.ParseFloat(numberSpelling.Replace(text), 64)
+	return n
+}
