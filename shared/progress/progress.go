@@ -72,10 +72,11 @@ func (r Report) Bar() string {
 }
 
 // Parse reads the content of a progress file, or its end. The last line counts. If it has no amount, the amount of an
-// earlier line stays. A last line without a line end may be half written, so it counts only if it is the only line.
+// earlier line stays. A last line without a line end may be half written, so it counts only if it is the only line, or
+// if it has a carriage return: bars such as those of tqdm begin with one, and end no line until they are full.
 func Parse(data []byte) Report {
 	text := strings.ReplaceAll(usertext.Decode(data), "\x00", "") // a network file system shows unwritten parts as NUL
-	if end := strings.LastIndexByte(text, '\n'); end >= 0 && strings.TrimSpace(text[:end]) != "" {
+	if end := strings.LastIndexAny(text, "\r\n"); end >= 0 && text[end] == '\n' && strings.TrimSpace(text[:end]) != "" {
 		text = text[:end]
 	}
 
@@ -93,23 +94,26 @@ func Parse(data []byte) Report {
 }
 
 const (
-	number    = `((?:\d+(?:[.,]\d*)?|\.\d+)(?:[eEdD][-+]?\d+)?)`
+	number    = `(?:\d+(?:[.,]\d*)?|\.\d+)(?:[eEdD][-+]?\d+)?`
+	grouped   = `\d{1,3}(?:,\d{3})+` // 1,000,000
+	count     = `(` + grouped + `|` + number + `)`
 	wordStart = `(?:^|[\s(\[:=])`
 	wordEnd   = `(?:$|[\s)\]]|[:,;.](?:\s|$))`
 )
 
 var (
-	percentForm  = regexp.MustCompile(wordStart + number + `[\s\p{Zs}]*%`)
-	ratioForm    = regexp.MustCompile(wordStart + number + `(?:\s*/\s*|\s+of\s+)` + number + wordEnd)
-	fractionForm = regexp.MustCompile(`^` + number + `(?:$|[\s\p{Zs}:,;])`)
+	percentForm  = regexp.MustCompile(wordStart + `(` + number + `)[\s\p{Zs}]*%`)
+	ratioForm    = regexp.MustCompile(wordStart + count + `(?:\s*/\s*|\s+of\s+)` + count + wordEnd)
+	fractionForm = regexp.MustCompile(`^(` + number + `)(?:$|[\s\p{Zs}:,;])`)
+	groupedForm  = regexp.MustCompile(`^` + grouped + `$`)
 
 	numberSpelling = strings.NewReplacer(",", ".", "d", "e", "D", "e") // Fortran writes 0.4D+00
 )
 
 // parseLine reads one line. An amount at its start wins, and is not a part of the text. Percentages and ratios can also
-// be within the text, as in "step 3/10".
+// be within the text, as in "step 3/10". Then the first one counts.
 func parseLine(line string) Report {
-	within := Report{Text: line}
+	within, withinAt := Report{Text: line}, len(line)
 	for _, form := range []*regexp.Regexp{percentForm, ratioForm, fractionForm} {
 		found := form.FindStringSubmatch(line)
 		if found == nil {
@@ -120,19 +124,27 @@ func parseLine(line string) Report {
 		case percentForm:
 			total = 100
 		case ratioForm:
-			total = readNumber(found[2])
+			done, total = readRatio(found[1], found[2])
 		}
 
-		fraction := done / total
+		fraction, at := done/total, form.FindStringIndex(line)[0]
 		switch {
 		case !(fraction <= 1.001): // a sum of steps can be a little above 1. The comparison is also false for NaN
 		case strings.HasPrefix(line, found[1]) && strings.HasPrefix(line, found[0]):
 			return Report{&fraction, strings.TrimLeft(line[len(found[0]):], " :,;")}
-		case within.Fraction == nil:
-			within.Fraction = &fraction
+		case at < withinAt:
+			within.Fraction, withinAt = &fraction, at
 		}
 	}
 	return within
+}
+
+// readRatio reads two counts. The total shows whether their commas group thousands, as in "500/1,000".
+func readRatio(done, total string) (float64, float64) {
+	if groupedForm.MatchString(total) {
+		done, total = strings.ReplaceAll(done, ",", ""), strings.ReplaceAll(total, ",", "")
+	}
+	return readNumber(done), readNumber(total)
 }
 
 // readNumber reads what the pattern number matches. A number that is too large is infinite.
