@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,14 +82,16 @@ func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File)
 }
 
 // findCheckpoint returns the files of the checkpoint, or none if the code has written none of them in this attempt.
-func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, err error) {
+// leftOut is for the message of the part, because a job shows only the notes of its last attempt. It is empty, or names
+// the first file that a checkpoint cannot have.
+func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, leftOut string, err error) {
 	isWritten := false
 	readErr := a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
 		var matches []definition.Match
 		matches, err = d.MatchCheckpoint(work)
 		for _, m := range matches {
 			for _, l := range m.LeftOut {
-				a.notef("%q is not in the checkpoint, because %s", l.Path, l.Why)
+				leftOut = cmp.Or(leftOut, fmt.Sprintf("; %.200q is not in the checkpoint, because %s", l.Path, l.Why))
 			}
 			for _, f := range m.Files {
 				if f.Name != "" {
@@ -101,15 +104,15 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, err 
 		}
 	})
 	if err := errors.Join(readErr, err); err != nil || !isWritten {
-		return nil, err
+		return nil, leftOut, err
 	}
 
 	slices.SortFunc(all, func(a, b sentFile) int { return strings.Compare(a.Path, b.Path) })
 	all = slices.CompactFunc(all, func(a, b sentFile) bool { return a.Path == b.Path })
 	if len(all) > definition.MaxCheckpointFiles {
-		return nil, fmt.Errorf("it has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
+		return nil, leftOut, fmt.Errorf("it has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
 	}
-	return all, a.checkOutputLimits(all)
+	return all, leftOut, a.checkOutputLimits(all)
 }
 
 // isWritten reports whether a file is another one than placeCheckpoint has left.
@@ -147,7 +150,7 @@ func (a *Attempt) trySendCheckpoint(ctx context.Context) (manifest, error) {
 	if err != nil {
 		return manifest{}, err
 	}
-	files, err := a.findCheckpoint(bundle.Definition)
+	files, _, err := a.findCheckpoint(bundle.Definition)
 	if err != nil {
 		return manifest{}, failf(definition.ClassLost, "%v", err)
 	}

@@ -121,20 +121,26 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	case problem != "":
 		return failf(definition.ClassStopped, "%s, without a checkpoint: %s", stopped, problem)
-	case d.Checkpoint.Exit != 0 && exit != d.Checkpoint.Exit: // the code has finished
-		return nil
 	}
 
-	files, err := a.findCheckpoint(d)
+	files, leftOut, err := a.findCheckpoint(d)
+	if c := d.Checkpoint; c.Exit != 0 && exit != c.Exit { // the code has finished, or has forgotten its exit code
+		if len(files) > 0 {
+			a.notef("the code got the signal %s, wrote a checkpoint, and ended with %d instead of %d; "+
+				"so it counts as finished", c.Signal, exit, c.Exit)
+		}
+		return nil
+	}
 	if err == nil && len(files) > 0 {
-		return &Failure{Class: definition.ClassStopped, Message: stopped, HasCheckpoint: true}
+		return &Failure{Class: definition.ClassStopped, Message: stopped + leftOut, HasCheckpoint: true}
 	}
 	if err == nil && d.Checkpoint.Exit == 0 && a.hasAllOutputs(d) {
 		a.notef("the code got the signal %s, wrote no checkpoint, and ended with all outputs; so it counts as finished",
 			d.Checkpoint.Signal)
 		return nil
 	}
-	return failf(definition.ClassStopped, "%s, without a checkpoint: %v", stopped, cmp.Or(err, errNothingSaved))
+	return failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
+		cmp.Or(err, errNothingSaved), leftOut)
 }
 
 func (a *Attempt) whyStopped(end batch.Record, notice string) string {
@@ -168,7 +174,8 @@ func (a *Attempt) endAfterNotice(end batch.Record, d *definition.Definition, not
 	case exit.Error != "":
 		return 0, exit.Problem()
 	case exit.Signal() != 0:
-		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal + ", save its state and end"
+		return 0, a.exitMessage(exit.Status, d) + "; it must catch the signal " + c.Signal +
+			", save its state and end. A shell script must start its program with exec, or pass the signal on"
 	case d.ExitClass(exit.Status) != definition.ClassOK && (c.Exit == 0 || exit.Status != c.Exit):
 		return 0, fmt.Sprintf("after the signal %s: %s", c.Signal, a.exitMessage(exit.Status, d))
 	case left != nil && left.Why == "busy":

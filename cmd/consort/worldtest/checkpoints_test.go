@@ -184,6 +184,36 @@ func TestCheckpoints(t *testing.T) {
 	})
 }
 
+// TestUntidyCheckpoint: the first part saves a link to a folder. The second one saves, but forgets its exit code.
+func TestUntidyCheckpoint(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const source = `format = 2
+name = "untidy"
+version = "1"
+title = "Untidy"
+files = ["run.sh"]
+output = [{ name = "trace", main = true, file = "state/1/trace" }]
+run.command = ["sh", "run.sh"]
+resources.memory = "50 MiB"
+checkpoint = { files = ["state"], signal = "USR1", notice = "2s", exit = 85 }
+`
+	const script = `if [ -e state ]; then trap 'exit 0' USR1; else trap 'exit 85' USR1; fi
+mkdir -p state/1
+ln -s 1 state/latest
+echo part >>state/1/trace
+while :; do sleep 0.2; done
+`
+	files := fstest.MapFS{"untidy/definition.toml": {Data: []byte(source)}, "untidy/run.sh": {Data: []byte(script)}}
+	w := newPartsWorld(t, files, "untidy")
+	w.addSite("short", allowFor("untidy", 4*time.Second), nil)
+	job := w.run("untidy")
+	w.wait(job, uws.Completed)
+	shown := w.consort("job", "get", job.ID)
+	w.wantIn(shown, `"state/latest" is not in the checkpoint`)
+	w.wantIn(shown, "ended with 0 instead of 85; so it counts as finished")
+}
+
 // backupHas reports whether a backup has a file with a content.
 func backupHas(t *testing.T, path, content string) (found bool) {
 	data, err := os.ReadFile(path)
