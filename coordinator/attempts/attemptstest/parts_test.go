@@ -2,6 +2,7 @@ package attemptstest
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,21 @@ func stopWithFolders(t *testing.T, a *coordtest.Attempt) {
 	stop := siteapi.FailRequest{Class: definition.ClassStopped, Parts: len(parts), Hash: siteapi.ManifestHash(parts)}
 	if _, e := a.Site.Call(a.Path()+"/fail", stop, nil); e != nil {
 		t.Fatal(e.Message)
+	}
+}
+
+// TestPageNamesRunningPart: the time in the head of the page is not that of the whole job.
+func TestPageNamesRunningPart(t *testing.T) {
+	testenv.Slow(t)
+	node := coordtest.NewCluster(t, 1, withSaver)[0]
+	site := node.AddSite("paris")
+	node.Create("saver", "PHASE", "RUN")
+	stopWithFolders(t, site.TakeLease())
+	second := site.TakeLease()
+	second.Report("running")
+	page := coordtest.NewBrowser(t, node).Open(http.StatusOK, "/jobs/"+second.Job)
+	if !strings.Contains(page, "part 2 running for") {
+		t.Errorf("the page does not name the running part:\n%s", page)
 	}
 }
 

@@ -61,6 +61,9 @@ func (v *jobView) head(ctx context.Context, d *jobData) jobHead {
 		since("waiting for", d.QueuedUs)
 	case phase == uws.Executing && d.Attempt != nil && d.Attempt.RunningUs > 0:
 		since("running for", d.Attempt.RunningUs)
+		if d.Attempt.Part > 1 {
+			h.Status = fmt.Sprintf("part %d %s", d.Attempt.Part, h.Status)
+		}
 	}
 
 	object := auth.Job(d.Job.Job)
