@@ -49,15 +49,15 @@ func (t *tx) retryWithMoreMemory(j *Job, raised *command.RaisedMemory, message s
 	j.Reason = command.Clip(message+"; the next attempt gets "+config.Size(j.RaisedMemory.Bytes).Text(), maxReason)
 }
 
-// takeMemoryOfSweep gives the job of a row the memory that was enough for another row, if that is more and its user
-// does not forbid it. s may be nil. It reports whether the job has changed; the caller saves it.
+// takeMemoryOfSweep gives the job of a row the memory that was enough for another row, if that is more and the job
+// asks for more. s may be nil. It reports whether the job has changed; the caller saves it.
 func (t *tx) takeMemoryOfSweep(j *Job, s *Sweep) bool {
 	enough := s.GetRaisedMemory()
 	if enough == nil || j.Digest != s.Digest {
 		return false
 	}
 	spec := t.spec(j.Id)
-	if spec.MoreMemory != nil && !*spec.MoreMemory || spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes() >= enough.Bytes {
+	if !spec.GetMoreMemory() || spec.ResourcesWith(j.RaisedMemory).GetMemoryBytes() >= enough.Bytes {
 		return false
 	}
 	j.RaisedMemory = proto.CloneOf(enough)

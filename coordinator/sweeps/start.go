@@ -120,6 +120,9 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 		body = st.cfg.Jobs.PrepareFailed(st.owner, st.published, request, failure)
 		body.FailedBy = failedBy
 	}
+	if st.published.Definition.RaisesMemory(body.MoreMemory) {
+		body.MoreMemory = new(true) // the state does not read definitions, and raises the memory only of rows that ask
+	}
 	body.Row = row
 	return body, nil
 }

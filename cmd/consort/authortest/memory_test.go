@@ -45,7 +45,7 @@ func TestLimitsOfMoreMemory(t *testing.T) {
 		attempts      []int64 // MiB
 		end           string
 	}{
-		"nobody asks":      {plain, "", 0, []int64{1024}, "it had"},
+		"not asked for":    {plain, "", 0, []int64{1024}, "it had"},
 		"the user asks":    {plain, "--more-memory", 0, []int64{1024, 2048, 4096, 6144}, "allows no more"},
 		"the user objects": {asking, "--more-memory=no", 0, []int64{1024}, "it had"},
 		"the code asks":    {asking, "", 1500, []int64{1024, 1500}, "no site can give it more"},
@@ -114,6 +114,18 @@ func TestRowsStartWithWhatWasEnough(t *testing.T) {
 	}
 	w.bob.ok("sweep submit mine --name rows --each n=1,2,3,4,5 --more-memory=false")
 	w.takeWith(1024)
+	w.bob.ok("sweep submit mine --name rows --each n=1,2,3,4,5,6")
+	w.takeWith(1024)
+}
+
+func TestCodeAsksForItsRows(t *testing.T) {
+	w := newWorld(t)
+	w.alice.ok(publish, folder(t, source("mine", "1", growing+"retry.more_memory = true"), ""))
+	w.bob.ok("sweep submit mine --name rows --each n=1")
+	kill(w.takeWith(1024))
+	w.takeWith(2048).Commit(siteapi.Facts{}, coordtest.MainOutput("1"))
+	w.bob.ok("sweep submit mine --name rows --each n=1,2")
+	w.takeWith(2048)
 }
 
 func TestMoreMemoryWithoutEffect(t *testing.T) {
