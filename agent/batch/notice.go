@@ -51,7 +51,8 @@ func (p Program) awaitNoticeScript() string {
 	if p.Notice.Signal == "" {
 		return ""
 	}
-	script := "await_notice &\nnotifier=$!\n"
+	script := `[ -z "$caught" ] || give_notice ` + NoticeBatchSystem + "\n" // a signal came during the start
+	script += "await_notice &\nnotifier=$!\n"
 	if p.ignoresTerm() { // its own signal ends it at the run limit
 		script += `end_code() { signal_group "$1"; give_notice ` + NoticeWallTime + "; }\n"
 	}

@@ -43,3 +43,15 @@ await_notice() {
 		wait "$pause"
 	done
 }
+
+# ask_about_preemption: at the start of a grace time, Slurm signals only the steps of a job. So a script can end because
+# its srun has saved, although this wrapper has got no signal.
+ask_about_preemption() {
+	[ ! -e "$dir/notice" ] && [ -n "${SLURM_JOB_ID:-}" ] || return 0
+	PATH=$PATH${srun:+:${srun%/*}}
+	if when=$(squeue --noheader --jobs="$id" --Format=PreemptTime); then
+		case $when in *[0-9]*) echo batch-system >"$dir/notice" ;; esac
+	elif command -v srun >/dev/null; then
+		echo "consort: squeue has failed, so it is unknown whether a preemption has stopped a step early" >>"$stderr"
+	fi
+}

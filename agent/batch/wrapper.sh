@@ -153,6 +153,7 @@ if has_leftovers; then
 	end_leftovers "$dir/leftovers"
 fi
 [ -z "$watcher" ] || kill "$watcher" 2>/dev/null
+[ -z "$notifier" ] || ask_about_preemption
 
 ! killed_for_memory || cause=out-of-memory
 [ -n "$in_time" ] || cause=run-limit
