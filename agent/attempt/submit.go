@@ -85,6 +85,9 @@ func (a *Attempt) submitNew(ctx context.Context) error {
 		a.logger.Warn(`the batch system has refused a job; "consort-agent doctor" checks the rules`, "error", err)
 		return failf(definition.ClassSiteTransient, "site %s: %v", a.rt.Site, err)
 	}
+	if errors.Is(err, batch.ErrDeleted) {
+		return failf(definition.ClassSiteTransient, "%v", err)
+	}
 	if err != nil {
 		a.unanswered = true // the batch system may have the job: look for it before the next try
 		return fmt.Errorf("submit: %w", err)

@@ -30,6 +30,9 @@ var ErrAmbiguous = errors.New("the batch system may have taken the job")
 // ErrRejected means that the batch system refused a job. The error has the batch system's message, word for word.
 var ErrRejected = errors.New("the batch system refused the job")
 
+// ErrDeleted means that the files of a packed job vanished before its start was seen. Its code has probably run.
+var ErrDeleted = errors.New("the job's folder was deleted after a batch job had taken it, probably by its code")
+
 // ErrBusy means that the batch system does not take jobs now, for example because a partition is in maintenance or too
 // many jobs are submitted. The error has the batch system's message. The same submit may be accepted later.
 var ErrBusy = errors.New("the batch system takes no jobs at the moment")

@@ -64,14 +64,14 @@ func (t *Tracker) hasNews(j *Job) bool {
 // readFiles reads the files of the job's wrapper.
 func (t *Tracker) readFiles(j *Job) {
 	begun := time.Now()
+	exit, err := ReadExit(j.spec.Dir) // first, so that the end of a short job is never known without its batch id
+	if err != nil || exit.Job != j.spec.Job || exit.Epoch != j.spec.Epoch {
+		exit = nil
+	}
+
 	started, err := ReadStarted(j.spec.Dir)
 	if errors.Is(err, ErrMarker) {
 		started = &Started{ID: noID} // the code may run
-	}
-
-	exit, err := ReadExit(j.spec.Dir)
-	if err != nil || exit.Job != j.spec.Job || exit.Epoch != j.spec.Epoch {
-		exit = nil
 	}
 	codeEnded := HasEnded(j.spec.Dir)
 	t.readPacked(j, started, exit != nil)

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,10 +52,20 @@ func TestPlanPack(t *testing.T) {
 	}
 }
 
-// TestRoundsOfRunners starts all waiting runners of 160 long jobs in each round, while cores are free.
+// TestRoundsOfRunners starts all waiting runners of 160 jobs in each round, while cores are free.
 func TestRoundsOfRunners(t *testing.T) {
-	for cores, want := range map[int][]int{8: {8, 10}, 160: {8, 10, 22, 50, 70}} {
-		tracker, past := packTracker(t.TempDir(), Partition{}), time.Now().Add(-time.Minute)
+	for _, c := range []struct {
+		cores int
+		ran   time.Duration // each runner, at the next round
+		want  []int
+	}{
+		{160, time.Minute, []int{8, 10, 22, 50, 70}},
+		{8, time.Minute, []int{8, 10}},
+		{8, packWindow, []int{8, 10}},
+		{8, time.Hour, []int{8, 74}},
+		{1, time.Hour, []int{8, 9}},
+	} {
+		tracker, past := packTracker(t.TempDir(), Partition{}), time.Now().Add(-c.ran)
 		plan := tracker.planPack(Spec{})
 		p := tracker.pack(plan.runner.Name)
 		p.plan = plan
@@ -67,16 +78,34 @@ func TestRoundsOfRunners(t *testing.T) {
 			rounds = append(rounds, n)
 			for range n {
 				id, r := fmt.Sprint(len(p.runners)), &runner{}
-				if len(p.runners) < cores {
+				if len(p.runners) < c.cores {
 					r.started = past
 					delete(tracker.tickets, id)
 				}
 				p.runners[id] = r
 			}
 		}
-		if !slices.Equal(rounds, want) {
-			t.Errorf("%d cores: submits of %v runners, want %v", cores, rounds, want)
+		if !slices.Equal(rounds, c.want) {
+			t.Errorf("%d cores after %v: submits of %v runners, want %v", c.cores, c.ran, rounds, c.want)
 		}
+	}
+}
+
+// TestFolderDeletedAtOnce: a code deletes the folder of its attempt before the Tracker has seen the start.
+func TestFolderDeletedAtOnce(t *testing.T) {
+	work := t.TempDir()
+	tracker := packTracker(work, Partition{})
+	tracker.Follow(Spec{Name: "partner"}, Ref{}, func() {})
+	j := tracker.Follow(Spec{Name: "a", Job: "a", Dir: filepath.Join(work, "meta")}, Ref{}, func() {})
+	k := tracker.newTicket(j, tracker.planPack(j.spec))
+	for range maxFailedStarts {
+		tracker.followTaken(j, k, time.Now().Add(-time.Hour))
+	}
+	if _, err := j.awaitRunner(t.Context(), k, func(string) {}); !errors.Is(err, ErrDeleted) {
+		t.Errorf("the submit has ended with %v, want %v", err, ErrDeleted)
+	}
+	if !k.pack.refusedUntil.IsZero() {
+		t.Error("other jobs of this kind are not packed any more")
 	}
 }
 
@@ -143,7 +172,7 @@ func TestAbortWithoutRoom(t *testing.T) {
 	j := cancelledInRunner(work)
 	j.tracker.abortPacked()
 	if _, err := os.Stat(filepath.Join(j.spec.Dir, abortFile)); err != nil {
-		t.Errorf("the runner is not told: %v", err)
+		t.Errorf("there is no file for the runner: %v", err)
 	}
 }
 

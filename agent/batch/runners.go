@@ -19,6 +19,8 @@ import (
 const (
 	// fewRunners is how many runners of a pack may always wait in the queue.
 	fewRunners = 8
+	// longAttempt is the run time from which an attempt counts as long.
+	longAttempt = 5 * time.Minute
 	// pickUpTime is how long a runner that is free needs to take a ticket.
 	pickUpTime = time.Second
 	// refusedTime is how long the jobs of a pack get batch jobs of their own after its runners were refused.
@@ -87,7 +89,8 @@ func (t *Tracker) runnersFor(p *pack, age time.Duration) int {
 }
 
 // missingRunners returns how many runners to submit. Few wait while the cluster is full. While they start, their number
-// more than doubles in each round. The caller holds mu.
+// more than doubles in each round. Long jobs gain nothing by sharing, and would lose the priority that waiting in the
+// queue gives. So each runner with a long attempt lets more runners wait. The caller holds mu.
 func (t *Tracker) missingRunners(p *pack) int {
 	if p.plan == nil || time.Now().Before(p.refusedUntil) {
 		return 0
@@ -106,12 +109,17 @@ func (t *Tracker) missingRunners(p *pack) int {
 	case waiting == 0 && needed < fewRunners && needed > t.runnersFor(p, burstGap) && t.runnersFor(p, maxBurstWait) == 0:
 		return 0 // more jobs are arriving, and a second submit would miss the scheduler's round
 	}
+	mayWait := max(fewRunners, running*5/4)
 	for _, r := range p.runners {
-		if !r.isEnded && time.Since(r.started) < pickUpTime {
+		switch age := time.Since(r.started); {
+		case r.isEnded || r.started.IsZero():
+		case age < pickUpTime:
 			needed--
+		case age > p.plan.window+longAttempt: // it has taken no attempt since the end of its window
+			mayWait += fewRunners
 		}
 	}
-	return min(needed, max(fewRunners, running*5/4), maxArray) - waiting
+	return min(needed, mayWait, maxArray) - waiting
 }
 
 // submitWaits reports whether a job of a placement waits for the submit of its own batch job. The caller holds mu.

@@ -31,8 +31,8 @@ type submission struct {
 }
 
 // Submit submits the job. While the batch system takes no jobs, Submit waits and calls waiting with the reason. It
-// does the same while the job waits for a shared batch job; see Accepted. After an error other than ErrRejected, the
-// batch system may have the job, and the caller must call Find before it submits again.
+// does the same while the job waits for a shared batch job; see Accepted. After an error other than ErrRejected and
+// ErrDeleted, the batch system may have the job, and the caller must call Find before it submits again.
 func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	t := j.tracker
 	if t.direct {

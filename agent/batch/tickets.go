@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ type ticket struct {
 	written time.Time // zero: it is being written
 	taken   time.Time // since when its file is missing; zero: it is there
 	losses  int       // how often it was taken in vain
+	deleted bool      // it was taken, and the attempt's wrapper is gone
 	news    chan struct{}
 }
 
@@ -48,9 +50,12 @@ func (j *Job) submitPacked(ctx context.Context, waiting func(reason string)) (is
 
 	if err := t.writeTicket(k); err != nil {
 		t.cfg.Logger.Warn("cannot write a ticket; the job gets a batch job of its own", "name", j.spec.Name, "error", err)
-		_ = j.unpack() // no runner has a ticket that does not exist
+		j.withdrawTicket()
 		return false, nil
 	}
+	t.mu.Lock()
+	j.acceptedAt = j.ref.Submitted
+	t.mu.Unlock()
 	return j.awaitRunner(ctx, k, waiting)
 }
 
@@ -75,7 +80,7 @@ func (t *Tracker) newTicket(j *Job, plan *packPlan) *ticket {
 	p.plan, p.used = plan, now
 	k := &ticket{pack: p, file: filepath.Join(familyOf(p.name), name), job: j, since: now, news: make(chan struct{}, 1)}
 	t.tickets[j.spec.key()] = k
-	j.ref.Submitted, j.acceptedAt = now, now
+	j.ref.Submitted = now
 	return k
 }
 
@@ -121,8 +126,9 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 		}
 
 		t.mu.Lock()
+		isDeleted := k.deleted
 		isStarted, isRefused, reason := j.hasBegun(), time.Now().Before(k.pack.refusedUntil), k.pack.reason
-		if isStarted {
+		if isStarted || isDeleted {
 			k.pack.lastStart, k.pack.failures = time.Now(), 0
 		}
 		t.mu.Unlock()
@@ -131,6 +137,9 @@ func (j *Job) awaitRunner(ctx context.Context, k *ticket, waiting func(reason st
 			j.withdrawTicket() // it may have been written again
 			j.setID("")
 			return true, nil
+		case isDeleted:
+			j.withdrawTicket()
+			return true, ErrDeleted
 		case isRefused:
 			return false, j.unpack()
 		case reason != reported && time.Since(k.since) >= time.Second:
@@ -218,26 +227,37 @@ func (t *Tracker) lookForTickets(family string, tickets []*ticket) {
 	}
 }
 
-// followTaken looks for the start of a job whose ticket was taken. If there is none, the runner has probably died, and
-// the job gets its place back.
+// followTaken looks for the start of a job whose ticket was taken. If there is none, either the code has deleted the
+// job's files, or the runner has probably died. In the second case, the job gets its place back.
 func (t *Tracker) followTaken(j *Job, k *ticket, taken time.Time) {
 	t.readFiles(j)
 	t.mu.Lock()
 	isStarted := j.hasBegun()
 	isLost := j.evidence.started == nil && t.tickets[j.spec.key()] == k && time.Since(taken) >= t.cfg.QueryGap
-	if isLost && !isStarted {
-		if k.losses++; k.losses >= maxFailedStarts {
-			t.refuse(k.pack, "they have taken "+j.spec.Name+" several times without starting it")
-		}
+	t.mu.Unlock()
+	if isStarted {
+		wake(k.news)
+	} else if isLost {
+		t.replaceTicket(j, k)
+	}
+}
+
+// replaceTicket writes a ticket again that was taken in vain, unless there is no wrapper to run.
+func (t *Tracker) replaceTicket(j *Job, k *ticket) {
+	_, err := os.Lstat(j.spec.Wrapper)
+	isDeleted := errors.Is(err, fs.ErrNotExist)
+	t.mu.Lock()
+	if k.deleted = isDeleted; isDeleted {
+		wake(k.news)
+	} else if k.losses++; k.losses >= maxFailedStarts {
+		t.refuse(k.pack, "they have taken "+j.spec.Name+" several times without starting it")
 	}
 	t.mu.Unlock()
-	switch {
-	case isStarted:
-		wake(k.news)
-	case isLost:
-		if err := t.writeTicket(k); err != nil {
-			t.cfg.Logger.Debug("cannot write a ticket again", "name", j.spec.Name, "error", err)
-		}
+	if isDeleted {
+		return
+	}
+	if err := t.writeTicket(k); err != nil {
+		t.cfg.Logger.Debug("cannot write a ticket again", "name", j.spec.Name, "error", err)
 	}
 }
 
