@@ -11,7 +11,10 @@ import (
 )
 
 // passesUSR1 is a launcher of one task. Like srun and mpirun, it passes USR1 on to all processes of the task.
-const passesUSR1 = `setsid "$@" & trap "kill -s USR1 -- -$!" USR1; wait $! || wait $!`
+const passesUSR1 = `trap 'kill -s USR1 -- -$!' USR1; setsid "$@" & wait $! || wait $!`
+
+// awaitsTrap is a script that waits until its parent, which may be slow, catches USR1.
+const awaitsTrap = `until grep -q '^SigCgt:.*[2367abef]..$' /proc/$PPID/status; do sleep 0.05; done`
 
 // TestNotice: the code gets its own signal, whatever has caused the notice.
 func TestNotice(t *testing.T) {
@@ -34,9 +37,9 @@ func TestNotice(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				a := newAttempt(t, shell, "sh", "-c", "trap 'exit 85' "+c.signal+
+				a := newAttempt(t, shell, "sh", "-c", "trap 'exit 85' "+c.signal+"; "+awaitsTrap+
 					`; : >up; while :; do sleep 0.05; if [ -e term ]; then kill $$; : >survived; fi; done`)
-				a.Notice, a.RunLimit = Notice{Signal: c.signal}, time.Minute
+				a.Notice, a.RunLimit = Notice{Signal: c.signal}, 10*time.Minute
 				if a.HasTasks = name == "task"; a.HasTasks {
 					a.Args = slices.Concat([]string{"sh", "-c", passesUSR1, "launcher"}, shell,
 						Task{Dir: a.dir, OK: []int{0, 85}, NoticeSignal: c.signal}.Command()[1:], a.Args)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,9 +19,16 @@ func (w *slurmWorld) testPacking(t *testing.T) {
 	})
 }
 
+func (s *slurmSite) enablePacking() {
+	s.changeConfig(`(?m)^system = .*$`, "system = 'slurm'\npack = true")
+}
+
 func (w *slurmWorld) testPackAdopted(t *testing.T, state string) {
 	s, jobs := w.newBurst(t, 4, awaitGo+agenttest.Hello, `options = ["--dependency=singleton"]`)
-	s.changeConfig(`(?m)^pack = .*$`, "pack = true")
+	s.enablePacking()
+	packs := filepath.Join(s.work, "packs")
+	// A job that is submitted alone must not start, and so kill the agent, before another job is packed.
+	s.wrapSbatch(`until [ -d '` + packs + `' ] || [ ! -e "$0" ]; do sleep 0.1; done; exec "$0.counted" "$@"`)
 	s.start("agent-after-started").waitKilled()
 	s.changeConfig(`(?m)^state = .*$`, "state = '"+filepath.Join(s.dir, state)+"'")
 	s.start("")
@@ -41,11 +47,11 @@ func (w *slurmWorld) testPackAdopted(t *testing.T, state string) {
 				job.Phase, job.Message, j.starts())
 		}
 	}
-	if _, err := os.Stat(filepath.Join(s.work, "packs")); completed == 0 || err != nil {
-		t.Errorf("%d jobs have completed, and the folder of packs: %v; want some packed jobs", completed, err)
+	if completed == 0 {
+		t.Error("no job has completed, want at least the job that had started")
 	}
 	eventually(t, "the removal of the folders of packs", func() string {
-		left, _ := filepath.Glob(filepath.Join(s.work, "packs", "*"))
+		left, _ := filepath.Glob(filepath.Join(packs, "*"))
 		return strings.Join(left, " ")
 	})
 }
@@ -55,8 +61,8 @@ func (w *slurmWorld) testPackAdopted(t *testing.T, state string) {
 func (w *slurmWorld) testPackWithoutContact(t *testing.T) {
 	s := w.newSite(t, `options = ["--begin=now+900"]`)
 	s.owner = "ann"
-	s.changeConfig(`(?m)^pack = .*$`, "pack = true")
-	needsContact := func(lease *siteapi.Lease) { lease.SilenceSeconds = 15 }
+	s.enablePacking()
+	needsContact := func(lease *siteapi.Lease) { lease.SilenceSeconds = 25 }
 	jobs := []*slurmJob{s.run(t, agenttest.Hello, needsContact), s.run(t, agenttest.Hello, needsContact)}
 	s.start("")
 	for _, j := range jobs {

@@ -49,7 +49,6 @@ func (w *slurmWorld) newSite(t *testing.T, rule ...string) *slurmSite {
 	s.work = filepath.Join(s.dir, "work")
 	s.changeConfig(`(?m)^state = .*$`, "state = '"+filepath.Join(s.dir, "state")+"'\nwork = '"+s.work+"'")
 	s.changeConfig(`(?m)^system = .*$`, "system = 'slurm'")
-	s.changeConfig(`(?m)^pack = true$`, "pack = false") // most tests count the batch jobs of an attempt
 	policy := agenttest.AllowCode + strings.Join(rule, "\n") + "\n"
 	if err := os.WriteFile(filepath.Join(filepath.Dir(s.config), "policy.toml"), []byte(policy), 0o600); err != nil {
 		t.Fatal(err)
@@ -83,7 +82,11 @@ func (s *slurmSite) changeConfig(pattern, line string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	text = regexp.MustCompile(pattern).ReplaceAllLiteral(text, []byte(line))
+	lines := regexp.MustCompile(pattern)
+	if !lines.Match(text) {
+		s.t.Fatalf("agent.toml has no line %s:\n%s", pattern, text)
+	}
+	text = lines.ReplaceAllLiteral(text, []byte(line))
 	if err := os.WriteFile(s.config, text, 0o600); err != nil {
 		s.t.Fatal(err)
 	}

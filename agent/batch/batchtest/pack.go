@@ -77,6 +77,7 @@ func ShareBatchJob(t *testing.T, system batch.System, work string, cores int) {
 	jobs := p.SubmitAll(specs...)
 	jobs[0].Output("up")
 	jobs[1].Cancel()
+	jobs[1].WaitEnd(batch.Cancelled)
 	jobs[0].Cancel()
 
 	runner := jobs[0].WaitEnd(batch.Cancelled).ID
@@ -88,7 +89,6 @@ func ShareBatchJob(t *testing.T, system batch.System, work string, cores int) {
 			t.Errorf("job %d wrote %q, want %q", i, got, want)
 		}
 	}
-	jobs[1].WaitEnd(batch.Cancelled)
 	if _, err := batch.ReadStarted(specs[1].Dir); err == nil {
 		t.Error("a job has started although it was aborted while it waited")
 	}

@@ -30,7 +30,11 @@ func TestProgressIsShown(t *testing.T) {
 	const bar = "[####------] 40% fitting <b>"
 	w.bob.want(0, bar, "job get", id)
 	w.bob.want(0, bar, "job ls")
-	w.bob.want(5, bar, "job wait --timeout 2s", id)
+	coordtest.WaitFor(t, "the bar in the output of job wait", func() bool {
+		var messages strings.Builder
+		w.bob.run(t.Context(), &messages, "job wait --timeout 2s", id)
+		return strings.Contains(messages.String(), bar)
+	})
 	b := coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob)
 	for _, page := range []string{"/jobs/" + id, "/jobs"} {
 		coordtest.CheckHas(t, b.Open(http.StatusOK, page), `max="100" value="40"`, "fitting &lt;b&gt;")

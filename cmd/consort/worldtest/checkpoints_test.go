@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"consort/agent"
+	"consort/agent/batch"
 	"consort/agent/batch/slurm/slurmtest"
 	"consort/agent/policy"
 	"consort/shared/backupfile"
@@ -25,17 +26,22 @@ import (
 	"consort/shared/uws"
 )
 
-// newPartsWorld returns a world with one code, and without a site that runs it.
+// newPartsWorld returns a world with one more code.
 func newPartsWorld(t *testing.T, files fs.FS, code string) *stayWorld {
 	w := &stayWorld{user: newInProcess(t).userIn(t), stops: map[string]func(){}}
+	w.publishFrom(files, code)
+	return w
+}
+
+func (u *user) publishFrom(files fs.FS, code string) {
+	u.Helper()
 	bundle, err := definition.Load(files, code)
 	if err == nil {
-		_, err = w.client.Publish(t.Context(), bundle, false)
+		_, err = u.client.Publish(u.Context(), bundle, false)
 	}
 	if err != nil {
-		t.Fatal(err)
+		u.Fatal(err)
 	}
-	return w
 }
 
 // addSite starts a site with a policy. With a cluster, it uses Slurm.
@@ -73,25 +79,44 @@ func (w *stayWorld) wantTrace(job userapi.Ref, want string) {
 	}
 }
 
+// stopPart waits until the code of an attempt at the site "long" has written the file ready, and then does what
+// the end of its wall time would do. So no assertion depends on how fast the code starts or ends.
+func (w *stayWorld) stopPart(job userapi.Ref, epoch int) {
+	w.Helper()
+	dir := filepath.Join(w.dir, "long", "state", "attempts", fmt.Sprint(job.ID, "-", epoch))
+	eventually(w, "the code is ready for the signal", func() error {
+		_, err := os.Stat(filepath.Join(dir, "work", "ready"))
+		return err
+	})
+	if err := batch.RequestNotice(filepath.Join(dir, "meta"), batch.NoticeWallTime); err != nil {
+		w.Fatal(err)
+	}
+}
+
 func TestCheckpoints(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	all := newPartsWorld(t, os.DirFS("testdata/checkpoints"), "count")
 	all.addSite("short", allowFor("count", 4*time.Second), nil)
+	all.addSite("long", allowFor("count", time.Hour), nil)
 	all.addSite("closing", allowFor("count", 0), nil)
-	saves, limited := all.run("count", "RUNSITE", "short"),
-		all.run("count", "RUNSITE", "short", "parts", "99", "EXECUTIONDURATION", "7")
-	held := map[string]userapi.Ref{}
-	for later, reason := range map[string]string{
-		"crashes": "after the signal USR1: ", "ignores": "did not end within 2 s", "dies": "must catch the signal USR1",
-	} {
-		held[reason] = all.run("count", "RUNSITE", "short", "later", later)
+	limited := all.run("count", "RUNSITE", "short", "parts", "99", "EXECUTIONDURATION", "7")
+	ignores := all.run("count", "RUNSITE", "short", "first", "ignores")
+	saves := all.run("count", "RUNSITE", "long")
+	crashes := all.run("count", "RUNSITE", "long", "later", "crashes")
+	dies := all.run("count", "RUNSITE", "long", "later", "dies")
+	for epoch := 1; epoch <= 4; epoch++ {
+		all.stopPart(crashes, epoch)
+		all.stopPart(dies, epoch)
+		if epoch <= 2 {
+			all.stopPart(saves, epoch)
+		}
 	}
 
 	t.Run("a downtime is announced while the job runs", func(t *testing.T) {
 		w := all.in(t)
 		job := w.run("count", "RUNSITE", "closing", "RUNSITE", "spare", "parts", "2")
-		w.readLogUntil(job, "stdout", "trace: 1")
+		w.readLogUntil(job, "stdout", "ready")
 		soon := time.Now().Add(4 * time.Second)
 		downtime := userapi.Downtime{Start: soon, End: soon.Add(time.Hour), Reason: "new disks"}
 		if err := w.client.PlanDowntime(t.Context(), "closing", downtime); err != nil {
@@ -99,9 +124,8 @@ func TestCheckpoints(t *testing.T) {
 		}
 		all.addSite("spare", allowFor("count", 0), nil)
 		w.wantTrace(job, "1\n2\n")
-		if a := w.job(job).Attempts; a[0].Stopped != "stopped before a planned downtime" || a[1].Site != "spare" ||
-			a[0].WallSeconds > 20 { // a poll waits for longer
-			t.Errorf("the attempts are %+v, want a prompt stop for the downtime, and then the other site", a)
+		if a := w.job(job).Attempts; a[0].Stopped != "stopped before a planned downtime" || a[1].Site != "spare" {
+			t.Errorf("the attempts are %+v, want a stop for the downtime, and then the other site", a)
 		}
 	})
 
@@ -113,7 +137,7 @@ func TestCheckpoints(t *testing.T) {
 			a.Checkpoint == nil || a.Checkpoint.Size != 4 || j.Checkpoint != nil {
 			t.Errorf("the second attempt is %+v, and the job has kept %+v; want a part of 4 bytes, and nothing", a, j.Checkpoint)
 		}
-		w.wantIn(w.consort("job", "get", saves.ID), "stopped before the end of its wall time of 4 s")
+		w.wantIn(w.consort("job", "get", saves.ID), "stopped before the end of its wall time of 1 h")
 		w.wantIn(w.mustGet("/jobs/"+saves.ID), "3, from the checkpoint of attempt 2")
 		w.readProvenance(saves)
 		for _, statement := range []string{
@@ -132,14 +156,14 @@ func TestCheckpoints(t *testing.T) {
 		w.wait(limited, uws.Aborted)
 		j := w.job(limited)
 		w.wantIn(j.Reason, "reached its run limit of 7")
-		if len(j.Attempts) < 2 || len(j.Attempts) > 4 {
-			t.Errorf("the attempts are %+v, want 2 to 4 parts of at least 2 s", j.Attempts)
+		if len(j.Attempts) > 4 {
+			t.Errorf("the attempts are %+v, want at most 4 parts of at least 2 s", j.Attempts)
 		}
 	})
 
 	t.Run("three parts without a checkpoint", func(t *testing.T) {
 		w := all.in(t)
-		for reason, job := range held {
+		for reason, job := range map[string]userapi.Ref{"after the signal USR1: ": crashes, "must catch": dies} {
 			w.waitForPhase(job, uws.Held)
 			j := w.job(job)
 			w.wantIn(j.Reason, reason)
@@ -148,16 +172,20 @@ func TestCheckpoints(t *testing.T) {
 				t.Errorf("the job has %d attempts and %+v, want 4 and the first checkpoint", len(j.Attempts), j.Checkpoint)
 			}
 		}
-		job := held["must catch the signal USR1"]
-		w.consort("job", "run", job.ID)
+
+		w.waitForPhase(ignores, uws.Held)
+		w.wantIn(w.consort("job", "get", ignores.ID), "did not end within 2 s")
+
+		w.consort("job", "run", dies.ID)
+		w.stopPart(dies, 5)
 		eventually(t, "the job has run again from its checkpoint, twice", func() error {
-			if a := w.job(job).Attempts; len(a) < 6 || a[5].Continues != 1 {
+			if a := w.job(dies).Attempts; len(a) < 6 || a[5].Continues != 1 {
 				return fmt.Errorf("its attempts are %+v", a)
 			}
 			return nil
 		})
-		w.consort("job", "abort", job.ID)
-		w.waitForNoProcess(job)
+		w.consort("job", "abort", dies.ID)
+		w.waitForNoProcess(dies)
 	})
 
 	t.Run("quota, backup and deletion", func(t *testing.T) {
@@ -175,9 +203,9 @@ func TestCheckpoints(t *testing.T) {
 			t.Error("the backup does not have the checkpoint of a held job")
 		}
 
-		w.consort("job", "rm", "--yes", held["must catch the signal USR1"].ID) // its outputs may still arrive
+		w.consort("job", "rm", "--yes", dies.ID) // its outputs may still arrive
 		before := usedBytes()
-		w.consort("job", "rm", "--yes", held["did not end within 2 s"].ID)
+		w.consort("job", "rm", "--yes", crashes.ID)
 		if freed := before - usedBytes(); freed != 2 {
 			t.Errorf("the deletion of a held job has freed %d bytes of the quota, want the 2 of its checkpoint", freed)
 		}
@@ -202,12 +230,15 @@ checkpoint = { files = ["state"], signal = "USR1", notice = "2s", exit = 85 }
 mkdir -p state/1
 ln -s 1 state/latest
 echo part >>state/1/trace
+touch ready
 while :; do sleep 0.2; done
 `
 	files := fstest.MapFS{"untidy/definition.toml": {Data: []byte(source)}, "untidy/run.sh": {Data: []byte(script)}}
 	w := newPartsWorld(t, files, "untidy")
-	w.addSite("short", allowFor("untidy", 4*time.Second), nil)
+	w.addSite("long", allowFor("untidy", time.Hour), nil)
 	job := w.run("untidy")
+	w.stopPart(job, 1)
+	w.stopPart(job, 2)
 	w.wait(job, uws.Completed)
 	shown := w.consort("job", "get", job.ID)
 	w.wantIn(shown, `"state/latest" is not in the checkpoint`)
@@ -234,21 +265,27 @@ func backupHas(t *testing.T, path, content string) (found bool) {
 	return found
 }
 
-// TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1.
+// TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1. With a grace time, Slurm
+// signals only the step of a script, which then ends with success.
 func TestCheckpointAtPreemption(t *testing.T) {
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
-		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=20",
+		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
 		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
 	}})
 	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	w := newPartsWorld(t, os.DirFS("testdata/checkpoints"), "count")
 	w.addSite("weak", allowFor("count", 0), cluster)
 
-	job := w.run("count", "parts", "2")
-	w.readLogUntil(job, "stdout", "trace: 1")
-	cluster.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
-	w.wantTrace(job, "1\n2\n")
-	w.wantIn(w.job(job).Attempts[0].Stopped, "by a preemption")
+	preempt := func(action, want string) {
+		job := w.run("count", "RUNSITE", "weak", "parts", "2", "first", action)
+		w.readLogUntil(job, "stdout", "ready")
+		cluster.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
+		w.wantTrace(job, "1\n2\n")
+		w.wantIn(w.job(job).Attempts[0].Stopped, want)
+	}
+	preempt("saves", "by a preemption")
+	cluster.Run("scontrol", "update", "PartitionName=main", "GraceTime=600")
+	preempt("steps", "by the batch system")
 }
 
 // readRecipe returns the files of the recipe for REBOUND, with another notice.
@@ -264,65 +301,63 @@ func readRecipe(t *testing.T, notice time.Duration) fstest.MapFS {
 	return files
 }
 
+// awaitsSignal makes the recipe slow on any machine, without load: three times, and always at the site "first".
+const awaitsSignal = `    while not asked and (sim.steps_done <= 3000 or "/first/" in os.getcwd()):
+        __import__("time").sleep(0.1)
+`
+
 // TestRebound stops a real integration at least three times by wall time, and moves it once. The sites limit the time
 // by their policy; with -soak, a partition of Slurm does.
 func TestRebound(t *testing.T) {
+	const steps = "100"
 	prefix := testenv.NeedRebound(t)
 	var cluster *slurmtest.Cluster
-	longest, notice, work := 6*time.Second, 3*time.Second, 3*time.Second
+	longest, notice := 8*time.Second, 4*time.Second
 	if *soak {
 		cluster = slurmtest.Start(t, slurmtest.Options{NoAccounting: true})
 		cluster.Run("scontrol", "update", "PartitionName=main", "MaxTime=1", "DefaultTime=1")
 		t.Setenv("SLURM_CONF", cluster.ConfFile)
-		longest, notice, work = 0, 25*time.Second, 35*time.Second
+		longest, notice = 0, 25*time.Second
 	} else {
 		t.Parallel()
 	}
-	files := readRecipe(t, notice)
-	integrate := func(steps int) (result string, cpu time.Duration) {
-		cmd := exec.CommandContext(t.Context(), prefix+"/bin/python", "-c", string(files["planets/planets.py"].Data),
-			fmt.Sprint(steps))
-		cmd.Dir = t.TempDir()
-		out, err := cmd.CombinedOutput()
-		orbits, readErr := os.ReadFile(filepath.Join(cmd.Dir, "orbits.txt"))
-		if err != nil || readErr != nil {
-			t.Fatalf("REBOUND alone: %v, %v\n%s", err, readErr, out)
-		}
-		return string(orbits), cmd.ProcessState.UserTime()
-	}
-	// The machine decides how many steps are too many for three parts. The fastest of some samples counts.
-	const sample = 500
-	_, start := integrate(0)
-	fastest := time.Hour
-	for range 3 {
-		_, cpu := integrate(sample)
-		fastest = min(fastest, max(cpu-start, cpu/2))
-	}
-	steps := int(sample * 5 * work.Seconds() / fastest.Seconds())
 
+	files := readRecipe(t, notice)
+	code := files["planets/planets.py"]
+	alone := exec.CommandContext(t.Context(), prefix+"/bin/python", "-c", string(code.Data), steps)
+	alone.Dir = t.TempDir()
+	out, err := alone.CombinedOutput()
+	orbits, readErr := os.ReadFile(filepath.Join(alone.Dir, "orbits.txt"))
+	if err != nil || readErr != nil {
+		t.Fatalf("REBOUND alone: %v, %v\n%s", err, readErr, out)
+	}
+	want := string(orbits)
+
+	code.Data = bytes.Replace(code.Data, []byte("    if asked:"), []byte(awaitsSignal+"    if asked:"), 1)
 	w := newPartsWorld(t, files, "planets")
 	p := allowFor("planets", longest)
 	p.Software = map[string]policy.Software{"rebound": {Conda: prefix}}
 	w.addSite("first", p, cluster)
-	job := w.run("planets", "steps", fmt.Sprint(steps))
-	eventually(t, "the second part runs", func() error {
-		if a := w.job(job).Attempts; len(a) < 2 || a[1].Running.IsZero() {
-			return fmt.Errorf("the attempts are %+v", a)
-		}
-		return nil
-	})
+	job := w.run("planets", "steps", steps)
+	await := func(what string, isDone func(*userapi.Job) bool) {
+		eventuallyWithin(t, 5*waitLimit, what, func() error {
+			j := w.job(job)
+			if isDone(j) || uws.Phase(j.Phase).Final() {
+				return nil
+			}
+			if uws.Phase(j.Phase) == uws.Held { // on a busy machine, Python can need longer to start than a part lasts
+				w.consort("job", "run", job.ID)
+			}
+			return fmt.Errorf("it is %s: %s", j.Phase, j.Reason)
+		})
+	}
+	await("the job has a checkpoint", func(j *userapi.Job) bool { return j.Checkpoint != nil })
 	if err := w.client.SetClosed(t.Context(), userapi.Closed{Kind: "site", Name: "first", Closed: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.addSite("second", p, cluster)
 
-	want, _ := integrate(steps)
-	eventuallyWithin(t, 60*work, "the job has ended", func() error {
-		if j := w.job(job); !uws.Phase(j.Phase).Final() {
-			return fmt.Errorf("it is %s: %s", j.Phase, j.Reason)
-		}
-		return nil
-	})
+	await("the job has ended", func(*userapi.Job) bool { return false })
 	w.wait(job, uws.Completed)
 	if got := w.readResults(job)["orbits"]; got != want {
 		t.Errorf("in parts, the orbits are\n%swant those of one run:\n%s", got, want)

@@ -113,7 +113,7 @@ func allowAll() *policy.Policy {
 	p := &policy.Policy{Format: policy.Format}
 	for _, name := range []string{
 		"periodogram", "fold", "probe", "many", "work", "tree", "flaky", "secret", "gpu", "mpi", "files", "kinds",
-		"versions", "hungry", "steps",
+		"versions", "hungry", "steps", "count",
 	} {
 		p.Allow = append(p.Allow, policy.Rule{Definition: name, Versions: []string{policy.AnyVersion}})
 	}

@@ -2,14 +2,18 @@ package worldtest
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
+	"consort/shared/setting"
 	"consort/shared/testenv"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
-// TestFirstAgentGetsNoNewCodes: the examples have format 2, which the agent of the first release cannot read.
+// TestFirstAgentGetsNoNewCodes: the examples have format 2, which the agent of the first release cannot read. Nor does
+// it know checkpoints. It still runs ordinary jobs, also if their leases have the proofs of empty logs.
 func TestFirstAgentGetsNoNewCodes(t *testing.T) {
 	release := testenv.Releases(t)[0]
 	old := release.Programs(t)
@@ -27,13 +31,25 @@ func TestFirstAgentGetsNoNewCodes(t *testing.T) {
 		}
 		return nil
 	})
+	author := s.userIn(t)
+	author.client = s.operator(t)
+	author.publishFrom(os.DirFS("testdata/checkpoints"), "count")
 	ref := u.run("probe")
-	eventually(t, "the job names the site that needs a newer agent", func() error {
-		if reason := u.job(ref).Reason; !strings.Contains(reason, "observatory: it needs a newer consort-agent") {
-			return fmt.Errorf("the reason is %q", reason)
+	for _, job := range []userapi.Ref{ref, u.run("count")} {
+		eventually(t, "the job names the site that needs a newer agent", func() error {
+			if reason := u.job(job).Reason; !strings.Contains(reason, "observatory: it needs a newer consort-agent") {
+				return fmt.Errorf("the reason is %q", reason)
+			}
+			return nil
+		})
+	}
+	for range 2 { // the first job leaves an empty log in the store
+		ordinary := u.run("hungry", setting.MoreMemoryField, "true")
+		u.wait(ordinary, uws.Completed)
+		if log := u.readLogUntil(ordinary, "stdout", ""); log != "" {
+			t.Errorf("the log of the old agent's job is %q, want an empty one", log)
 		}
-		return nil
-	})
+	}
 
 	s.agent.stop()
 	s.programs = today

@@ -154,16 +154,10 @@ func (u *user) checkContainer(dir string) {
 
 func (u *user) publishSky(name, software, resources, run string) {
 	u.Helper()
-	bundle, err := definition.Load(fstest.MapFS{
+	u.publishFrom(fstest.MapFS{
 		definition.MainFile: {Data: fmt.Appendf(nil, skyDefinition, name, software, resources, run)},
 		"report.sh":         {Data: []byte(skyScript)},
 	}, ".")
-	if err == nil {
-		_, err = u.client.Publish(u.Context(), bundle, false)
-	}
-	if err != nil {
-		u.Fatal(err)
-	}
 }
 
 func (u *user) provideSky(s policy.Software, data ...policy.Data) {

@@ -17,7 +17,6 @@ import (
 	"consort/agent"
 	"consort/agent/policy"
 	"consort/shared/config"
-	"consort/shared/definition"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -32,13 +31,7 @@ type stayWorld struct {
 func newStayWorld(t *testing.T) *stayWorld {
 	w := &stayWorld{user: newInProcess(t).userIn(t), stops: map[string]func(){}}
 	for _, name := range []string{"simulate", "analyse"} {
-		bundle, err := definition.Load(os.DirFS("testdata/stays"), name)
-		if err == nil {
-			_, err = w.client.Publish(t.Context(), bundle, false)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		w.publishFrom(os.DirFS("testdata/stays"), name)
 	}
 	for name, keep := range map[string]time.Duration{"keeps": 0, "also": 0, "brief": time.Second} {
 		invitation, err := w.client.AddSite(t.Context(), userapi.AddSite{Name: name})

@@ -30,12 +30,12 @@ checkpoint = { files = ["state"], signal = "USR1" }
 	c.Definitions = append(c.Definitions, definitions.Folder{Name: "savers", FS: files})
 }
 
-// stopWithFolders ends a part with a checkpoint whose list has about 1 MB.
+// stopWithFolders ends a part with a checkpoint whose list has about 1 MB, and 6 MB in JSON.
 func stopWithFolders(t *testing.T, a *coordtest.Attempt) {
 	t.Helper()
 	var folders []siteapi.ManifestFile
 	for i := range definition.MaxCheckpointFiles {
-		path := fmt.Sprintf("state/%04d/%s", i, strings.Repeat(strings.Repeat("x", 240)+"/", 4))
+		path := fmt.Sprintf("state/%04d/%s", i, strings.Repeat(strings.Repeat("<", 240)+"/", 4))
 		folders = append(folders, siteapi.ManifestFile{Output: definition.CheckpointOutput, Path: path})
 	}
 	parts := slices.Collect(slices.Chunk(folders, 50))
@@ -69,7 +69,7 @@ func TestPageNamesRunningPart(t *testing.T) {
 // between nodes.
 func TestManyCheckpointsAtOnce(t *testing.T) {
 	testenv.Slow(t)
-	const jobs = 18
+	const jobs = 3
 	nodes := coordtest.NewCluster(t, 2, withSaver)
 	site := nodes[0].AddSite("paris")
 	var first []*coordtest.Attempt
