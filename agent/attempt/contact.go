@@ -50,8 +50,8 @@ func (a *Attempt) cancelWithoutContact() error {
 
 var errNoContact = errors.New("no coordinator has answered for too long")
 
-// whileInContact returns the context for a submit. That of a packed job lasts for all its time in the queue, so it ends
-// with errNoContact when endWithoutContact would cancel the job.
+// whileInContact returns the context for a submit. The submit of a packed job lasts for all its time in the queue, so
+// the context ends with errNoContact when endWithoutContact would cancel the job.
 func (a *Attempt) whileInContact(ctx context.Context) (_ context.Context, stop func()) {
 	limit, job := a.silenceLimit(), a.batchJob()
 	if limit <= 0 {

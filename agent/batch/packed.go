@@ -143,7 +143,7 @@ func (j *Job) mustEndRunner(s Status) bool {
 	return j.evidence.requeued && s.State.waits() || isOverdue && !hasLanes(s.Name)
 }
 
-// abortPacked tells runners which jobs are cancelled. A runner may have taken a job whose start is not known yet.
+// abortPacked asks runners to end the cancelled jobs. A runner may have taken a job whose start is not known yet.
 func (t *Tracker) abortPacked() {
 	cancelled := t.all(func(j *Job) bool {
 		return j.evidence.cancelled && !j.hasAbortFile && !j.verdict.Record.Ended && (j.isPacked() || len(t.packs) > 0)
@@ -157,7 +157,7 @@ func (t *Tracker) abortPacked() {
 		j.hasAbortFile = err == nil
 		t.mu.Unlock()
 		if err != nil && isFirst {
-			t.cfg.Logger.Warn("cannot tell a runner to end a job; trying again", "name", j.spec.Name, "error", err)
+			t.cfg.Logger.Warn("cannot ask a runner to end a job; trying again", "name", j.spec.Name, "error", err)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// maxPackFiles is how many names are read in a folder, and at the start. A code can create any number.
 	maxPackFiles = 100_000
-	// maxLoadedPacks is how many packs an agent takes over from an earlier run.
+	// maxLoadedPacks is how many packs an agent adopts from an earlier run.
 	maxLoadedPacks = 1000
 	// maxPackLookGap is the longest time between two looks at the files of packs.
 	maxPackLookGap = 2 * time.Second
@@ -72,7 +72,7 @@ func (t *Tracker) listInPacks(name string) (names []string, err error) {
 	return names, err
 }
 
-// loadPacks takes over the packs and tickets of earlier runs of the agent, also if packing is off now.
+// loadPacks adopts the packs and tickets of earlier runs of the agent, also if packing is off now.
 func (t *Tracker) loadPacks() {
 	folders, _ := t.listInPacks(".") // most sites have none
 	for _, folder := range folders[:min(len(folders), maxLoadedPacks)] {
@@ -153,7 +153,7 @@ func (t *Tracker) lookForRunners(p *pack) {
 	}
 }
 
-// setYield tells the runners of a pack whether another owner waits for the same partition.
+// setYield shows the runners of a pack whether another owner waits for the same partition.
 func (t *Tracker) setYield(p *pack) {
 	t.mu.Lock()
 	if p.plan == nil || time.Since(p.yieldChecked) < t.cfg.QueryGap/2 {

@@ -360,7 +360,7 @@ func (j *Job) noteRecord(r Record) {
 		return
 	}
 	if j.isPacked() {
-		cause := causeInRunner(j.runner, r.Cause) // the figures are those of all its attempts
+		cause := causeInRunner(j.runner, r.Cause) // its figures are the sums of all its attempts
 		r = Record{Ended: true, ID: r.ID, Cause: cause, Reason: r.Reason, End: r.End, Node: r.Node}
 	}
 	j.evidence.record = r

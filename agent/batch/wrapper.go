@@ -77,7 +77,7 @@ type Program struct {
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
-	// Notice is set for a code with checkpoints. RunLimit is then that of this part.
+	// Notice is set for a code with checkpoints. RunLimit then limits only this part.
 	Notice Notice
 
 	// HasTasks is whether Args start an MPI launcher, which runs the command of a Task.

@@ -33,7 +33,7 @@ func beginPart(j *Job, a *Attempt) {
 }
 
 // checkStop refuses a checkpoint that differs from the staged files. The next attempt may read all of these, but only
-// those of stop were checked. stop may be nil.
+// the files that stop counts were checked. stop may be nil.
 func (t *tx) checkStop(j *Job, a *Attempt, stop *command.Stop) *command.Result {
 	c := stop.GetCheckpoint()
 	if c == nil {

@@ -30,7 +30,7 @@ const (
 	shortIdeal = shortJobs * shortTime / shortCores
 )
 
-// delayFilter lets each batch job wait 30 s, apart from the one by which slurm-up checks the cluster.
+// delayFilter lets each batch job wait 30 s, apart from the job by which slurm-up checks the cluster.
 const delayFilter = `function slurm_job_submit(job, partitions, uid)
 	if job.name ~= "up" then job.begin_time = os.time() + 30 end
 	return slurm.SUCCESS

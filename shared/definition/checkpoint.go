@@ -10,7 +10,7 @@ import (
 	"consort/shared/config"
 )
 
-// CheckpointOutput stands for the name of an output in the manifest of a checkpoint. No output can have this name.
+// CheckpointOutput is the output name of all files in the manifest of a checkpoint. No real output can have it.
 const CheckpointOutput = ".checkpoint"
 
 // MaxCheckpointFiles limits the files and listed folders of a checkpoint, because a lease names each.
