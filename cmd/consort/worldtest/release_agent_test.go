@@ -34,8 +34,8 @@ func TestFirstAgentGetsNoNewCodes(t *testing.T) {
 	author := s.userIn(t)
 	author.client = s.operator(t)
 	author.publishFrom(os.DirFS("testdata/checkpoints"), "count")
-	ref := u.run("probe")
-	for _, job := range []userapi.Ref{ref, u.run("count")} {
+	ref, inParts := u.run("probe"), u.run("count", "parts", "1")
+	for _, job := range []userapi.Ref{ref, inParts} {
 		eventually(t, "the job names the site that needs a newer agent", func() error {
 			if reason := u.job(job).Reason; !strings.Contains(reason, "observatory: it needs a newer consort-agent") {
 				return fmt.Errorf("the reason is %q", reason)
@@ -55,6 +55,7 @@ func TestFirstAgentGetsNoNewCodes(t *testing.T) {
 	s.programs = today
 	s.startAgent(t, "")
 	u.wait(ref, uws.Completed)
+	u.wait(inParts, uws.Completed)
 	if attempts := u.job(ref).Attempts; len(attempts) != 1 {
 		t.Errorf("the job had %d attempts, want only that of the new agent", len(attempts))
 	}
