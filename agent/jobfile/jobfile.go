@@ -21,6 +21,13 @@ var ErrIrregular = errors.New("the code replaced it or made it unreadable")
 // Open opens the regular file path, which is in an attempt's folder or below. It follows no link out of folder, and
 // path itself must not be a link.
 func Open(folder, path string) (*os.File, fs.FileInfo, error) {
+	switch fd, err := openDirectly(folder, path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err {
+	case nil:
+		return checkRegular(os.NewFile(uintptr(fd), path))
+	case syscall.ENOENT:
+		return nil, nil, &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+
 	root, name, err := open(folder, path)
 	if err != nil {
 		return nil, nil, classify(path, err)
@@ -43,8 +50,14 @@ func OpenIn(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, classify(path, err)
 	}
-	if info, err = f.Stat(); err == nil && !info.Mode().IsRegular() { // it was replaced meanwhile
-		err = fmt.Errorf("%s: %w", path, ErrIrregular)
+	return checkRegular(f) // it may have been replaced meanwhile
+}
+
+// checkRegular returns a file if it is a regular one, and closes it otherwise.
+func checkRegular(f *os.File) (*os.File, fs.FileInfo, error) {
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s: %w", f.Name(), ErrIrregular)
 	}
 	if err != nil {
 		f.Close()
@@ -72,6 +85,10 @@ func OpenFolder(folder, path string) (*os.Root, error) {
 // Create creates the file path, which is in an attempt's folder or below, and the folders that it needs. The file must
 // not exist.
 func Create(folder, path string, mode fs.FileMode) (*os.File, error) {
+	if fd, err := openDirectly(folder, path, newFile, mode); err == nil {
+		return os.NewFile(uintptr(fd), path), nil
+	}
+
 	root, name, err := open(folder, path)
 	if err != nil {
 		return nil, err
@@ -81,7 +98,7 @@ func Create(folder, path string, mode fs.FileMode) (*os.File, error) {
 	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return nil, err
 	}
-	return root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	return root.OpenFile(name, newFile, mode)
 }
 
 // Link creates path as a symbolic link to target, as Create creates a file.
@@ -115,19 +132,23 @@ func CreateFolder(folder, path string) (*os.Root, error) {
 // Write writes the file path, which is in an attempt's folder or below. It replaces whatever is there, atomically.
 // Nothing is synced.
 func Write(folder, path string, data []byte, mode fs.FileMode) error {
+	if writeDirectly(folder, path, data, mode) {
+		return nil
+	}
+
 	root, name, err := open(folder, path)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
 
-	temp := name + ".new"
-	f, err := root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	temp := name + tempSuffix
+	f, err := root.OpenFile(temp, newFile, mode)
 	if errors.Is(err, fs.ErrExist) {
 		if err := root.RemoveAll(temp); err != nil {
 			return err
 		}
-		f, err = root.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+		f, err = root.OpenFile(temp, newFile, mode)
 	}
 	if err != nil {
 		return err

@@ -10,6 +10,32 @@ import (
 	"testing"
 )
 
+// TestLinkAboveFolder: the path of the work folder has a link at many sites.
+func TestLinkAboveFolder(t *testing.T) {
+	real, link := t.TempDir(), filepath.Join(t.TempDir(), "scratch")
+	if err := errors.Join(os.Symlink(real, link), os.MkdirAll(real+"/attempt/meta", 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range []string{real + "/attempt", link + "/attempt"} {
+		if _, _, err := Open(folder, folder+"/meta/missing"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("a missing file in %s: %v", folder, err)
+		}
+		if err := Write(folder, folder+"/meta/file", []byte(folder), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f, _, err := Open(folder, folder+"/meta/file")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text, err := io.ReadAll(f); errors.Join(err, f.Close()) != nil || string(text) != folder {
+			t.Errorf("read %q, %v; want %q", text, err, folder)
+		}
+		if Write(folder, folder+"/../outside", nil, 0o600) == nil {
+			t.Errorf("a file outside %s was written", folder)
+		}
+	}
+}
+
 // TestHostileFolder: a code can replace a file or its folder with anything. Nothing outside is read or written, and
 // no call blocks.
 func TestHostileFolder(t *testing.T) {
