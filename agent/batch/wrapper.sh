@@ -135,6 +135,20 @@ command : >>"$stderr" || finish 126 stderr
 signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
 end_code() { signal_group "$1"; }
 
+# limit_candidates: a look at all processes of a node can cost more than a short code. Its processes have the numbers
+# between the wrapper's and the newest one. Numbers are used again, but not all of them within a second.
+limit_candidates() {
+	read_clock && [ "$now" -lt $((began + 100)) ] && read -r _ _ _ _ newest </proc/loadavg &&
+		[ "$newest" -gt "$$" ] && [ "$newest" -lt $(($$ + 300)) ] || return 0
+	candidates=
+	while [ "$newest" -gt "$$" ]; do
+		[ ! -e "/proc/$newest" ] || candidates="$candidates /proc/$newest"
+		newest=$((newest - 1))
+	done
+} 2>/dev/null
+began=0
+[ ! -r /proc/uptime ] || { read_clock && began=$now; }
+
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
@@ -148,7 +162,9 @@ await_code
 
 in_time=yes
 [ ! -e "$dir/limit" ] || in_time=
+[ "$began" = 0 ] || limit_candidates
 if has_leftovers; then
+	candidates='/proc/[0-9]*'
 	command : >"$dir/leftovers"
 	end_leftovers "$dir/leftovers"
 fi

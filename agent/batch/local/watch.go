@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	strayDelay     = 500 * time.Millisecond // so that one check covers all jobs that ended meanwhile
-	maxStrayChecks = 20                     // after which the remaining processes of a job are ignored
+	strayDelay     = time.Second // so that one check covers all jobs that ended meanwhile
+	maxStrayChecks = 20          // after which the remaining processes of a job are ignored
 )
 
 // watch follows a running job until it ends or the scheduler closes.
