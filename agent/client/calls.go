@@ -80,6 +80,7 @@ func (c *Client) Report(ctx context.Context, ref Ref, report siteapi.Report) (si
 	if err != nil {
 		return answer, err
 	}
+	r.isBrief = true
 	err = c.call(ctx, r, &answer)
 	return answer, err
 }
@@ -135,7 +136,12 @@ func (c *Client) Manifest(ctx context.Context, ref Ref, part siteapi.ManifestPar
 // Commit makes the results visible.
 func (c *Client) Commit(ctx context.Context, ref Ref, commit siteapi.CommitRequest) (siteapi.Answer, error) {
 	var answer siteapi.Answer
-	err := c.post(ctx, ref, "commit", commit, smallTimeout, &answer)
+	r, err := jsonRequest(path(ref, "commit"), commit, smallTimeout)
+	if err != nil {
+		return answer, err
+	}
+	r.isBrief = true
+	err = c.deliver(ctx, ref, r, &answer)
 	return answer, err
 }
 

@@ -151,6 +151,7 @@ type request struct {
 	contentType  string
 	header       http.Header
 	timeout      time.Duration // 0: only that of the caller's context
+	isBrief      bool          // the answer comes at once, so it is awaited for briefGrace after the caller's context ends
 }
 
 func jsonRequest(path string, message any, timeout time.Duration) (*request, error) {
@@ -212,6 +213,11 @@ func RetryAfter(err error) time.Duration {
 // call sends a request once and decodes the response into answer. If the server cannot be reached or has a problem,
 // the next call uses another server.
 func (c *Client) call(ctx context.Context, r *request, answer any) error {
+	if r.isBrief && ctx.Err() == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = withGrace(ctx)
+		defer cancel()
+	}
 	if r.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.timeout)
@@ -235,6 +241,17 @@ func (c *Client) call(ctx context.Context, r *request, answer any) error {
 		return fmt.Errorf("decode the answer of %s: %w", r.path, err)
 	}
 	return nil
+}
+
+// briefGrace keeps connections open. The end of a job often overtakes its report, and the answer to a poll its commit.
+// Cancelling these requests would close their connections.
+const briefGrace = 500 * time.Millisecond
+
+// withGrace returns a context that ends briefGrace after ctx.
+func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(briefGrace, cancel) })
+	return later, func() { stop(); cancel() }
 }
 
 // send returns a response with a status below 300, whose body the caller must close, or an error.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -50,6 +51,21 @@ func serve(t *testing.T, handlers ...http.HandlerFunc) (*Client, ed25519.PublicK
 func refuse(w http.ResponseWriter, status int, code string) {
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(siteapi.Error{Code: code, Message: "because"})
+}
+
+// TestGrace: a brief request gets its time to finish, and no more.
+func TestGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		later, stop := withGrace(ctx)
+		defer stop()
+		begun := time.Now()
+		cancel()
+		<-later.Done()
+		if got := time.Since(begun); got != briefGrace {
+			t.Errorf("the request ended after %v, want %v", got, briefGrace)
+		}
+	})
 }
 
 func TestConfig(t *testing.T) {
