@@ -191,6 +191,7 @@ func (a *Agent) newRuntime() *attempt.Runtime {
 		Site:     a.cfg.Site, ClusterID: a.cfg.Cluster, Version: a.cfg.Version, System: a.cfg.Batch.System, Keep: a.cfg.Keep,
 		Downloader:  &staging.Downloader{Agent: "consort-agent/" + a.cfg.Version},
 		Private:     a.cfg.PrivatePaths(),
+		IsLocal:     a.cfg.Batch.System == systemLocal,
 		Definitions: &attempt.Definitions{},
 		Logger:      a.logger,
 		SlotFreed:   a.reofferSlots,

@@ -254,6 +254,8 @@ func (a *Attempt) wakeUp() {
 // Run runs the attempt until it is forgotten, and then returns nil. It returns an error when ctx ends or when the
 // journal cannot be written any more. The attempt then stays in the journal as it is.
 func (a *Attempt) Run(ctx context.Context) error {
+	a.rt.running.Add(1)
+	defer a.rt.running.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.waits.wg.Wait()
 	defer cancel()

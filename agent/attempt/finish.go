@@ -74,7 +74,7 @@ func (a *Attempt) finishAnswered(answer siteapi.Answer, stage journal.Stage) err
 		return errEndRequested
 	}
 	// If a power cut destroys this entry, the message is sent again and gets the same answer.
-	return a.save(stage, a.rt.Journal.PutUnsynced, nil)
+	return a.save(stage, a.rt.Journal.PutUnsynced, func(d *entryData) { d.Final = nil })
 }
 
 // reportFailure reports that the attempt failed. Before that, it sends the logs and the outputs that exist.

@@ -79,6 +79,9 @@ const (
 // create creates the directories, and empties those that the code can write. If a batch job exists that the agent did
 // not find, its marker in meta/ prevents a second start of the code.
 func (dir folder) create() error {
+	if _, err := os.Lstat(string(dir)); errors.Is(err, fs.ErrNotExist) {
+		return dir.createMissing()
+	}
 	for _, d := range []string{dir.work(), dir.home(), dir.tmp()} {
 		if err := dir.remove(d); err != nil {
 			return err

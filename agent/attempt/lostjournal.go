@@ -160,8 +160,12 @@ func (a *Attempt) returnLease(ctx context.Context) error {
 // copyEntry copies the journal entry to the attempt's folder. An agent without its journal finds it there.
 func (a *Attempt) copyEntry() error {
 	a.mu.Lock()
-	data, err := json.Marshal(a.entry)
+	entry := a.entry
 	a.mu.Unlock()
+	if a.rt.IsLocal { // the submit follows at once, so one copy is enough
+		entry.BatchID = a.batchName()
+	}
+	data, err := json.Marshal(entry)
 	if err != nil {
 		return fmt.Errorf("encode the copy of the journal entry: %w", err)
 	}

@@ -11,9 +11,11 @@ import (
 	"consort/shared/siteapi"
 )
 
-// reportDelay is how long a report waits for a newer one, which replaces it. For a job that is shorter, only the
-// commit is sent.
-const reportDelay = 100 * time.Millisecond
+// reportDelay returns how long a report waits for a newer one, which replaces it. For a job that is shorter, only the
+// commit is sent. Each report is an entry in the coordinators' log, so a site with many attempts waits longer.
+func (rt *Runtime) reportDelay() time.Duration {
+	return min(100*time.Millisecond+time.Duration(rt.running.Load())*10*time.Millisecond, time.Second)
+}
 
 // reporter informs the coordinators about the progress of an attempt. It sends only the latest state, and each state
 // once. Reports are for users who watch the job; the last message about the attempt has all that matters.
@@ -61,7 +63,7 @@ func (r *reporter) report(state string, facts siteapi.Facts) {
 
 // sendAll sends reports until there are no more.
 func (r *reporter) sendAll() {
-	for retry.Sleep(r.ctx, reportDelay) == nil {
+	for retry.Sleep(r.ctx, r.a.rt.reportDelay()) == nil {
 		report, ok := r.next()
 		if !ok {
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"consort/agent/audit"
@@ -34,6 +35,7 @@ type Runtime struct {
 	System       string             // name of the batch system: local, slurm, …
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
+	IsLocal      bool               // the batch system takes each job at once, and uses its name as the id
 	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
 	CutsNetwork  bool               // the batch system supports batch.Spec.CutNetwork
 	Private      []string           // files and folders that no data folder may overlap
@@ -65,6 +67,8 @@ type Runtime struct {
 	SlotFreed func()
 	// WaitForSlot waits for a free slot for an attempt that gave its own away, and calls its TakeSlot.
 	WaitForSlot func(ctx context.Context, a *Attempt) error
+
+	running atomic.Int64 // attempts in Run
 }
 
 // WrapperOptions are what the wrapper must know about the batch system.

@@ -33,6 +33,9 @@ func (a *Attempt) submit(ctx context.Context) error {
 		d.Facts.BatchID = id
 		d.Facts.Submitted = firstTime(accepted.UTC(), now())
 	})
+	if a.rt.IsLocal {
+		return err
+	}
 	// The copy now has the batch system's id, which is needed to query the accounting.
 	return errors.Join(err, a.copyEntry())
 }

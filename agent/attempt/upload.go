@@ -102,10 +102,16 @@ func (a *Attempt) sendOutputs(ctx context.Context, lines []sentFile) ([]sentFile
 		sent.Bytes += f.Size
 	}
 
-	return withHashes(lines, files), a.save(a.stage(), a.rt.Journal.PutUnsynced, func(d *entryData) {
-		in := slices.DeleteFunc(slices.Clone(d.Facts.Transfers), func(t siteapi.Transfer) bool { return t.Out })
-		d.Facts.Transfers = append(in, sent)
-	})
+	a.setTransferOut(sent)
+	return withHashes(lines, files), nil
+}
+
+// setTransferOut stores the transfer of the outputs. The next save writes it to the journal.
+func (a *Attempt) setTransferOut(sent siteapi.Transfer) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	in := slices.DeleteFunc(slices.Clone(a.data.Facts.Transfers), func(t siteapi.Transfer) bool { return t.Out })
+	a.data.Facts.Transfers = append(in, sent)
 }
 
 func (a *Attempt) uploadNode() string {

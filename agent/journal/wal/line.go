@@ -23,15 +23,9 @@ func checkLine(text []byte) error {
 
 // encode returns a line of the file, with checksum, length and synced in front of the text.
 func encode(text []byte, synced int64) []byte {
-	rest := make([]byte, 0, len(text)+32)
-	rest = strconv.AppendInt(rest, int64(len(text)), 10)
-	rest = append(rest, ' ')
-	rest = strconv.AppendInt(rest, synced, 10)
-	rest = append(rest, ' ')
-	rest = append(rest, text...)
-	line := fmt.Appendf(make([]byte, 0, len(rest)+10), "%08x ", crc32.Checksum(rest, castagnoli))
-	line = append(line, rest...)
-	return append(line, '\n')
+	numbers := fmt.Appendf(nil, "%d %d ", len(text), synced)
+	sum := crc32.Update(crc32.Checksum(numbers, castagnoli), castagnoli, text)
+	return fmt.Appendf(make([]byte, 0, len(text)+len(numbers)+10), "%08x %s%s\n", sum, numbers, text)
 }
 
 // decode reads a line of the file, without its line feed. It accepts only what encode writes.
