@@ -28,6 +28,21 @@ import (
 // much faster than one after the other.
 const sealWorkers = 64
 
+// A manifest with at most so many files and bytes is small. Its seal is only in memory: after a restart, sending the
+// files again costs less than the syncs of a seal for every job.
+const (
+	maxSmallFiles = 16
+	maxSmallBytes = 64 << 10
+)
+
+func isSmall(manifest []ManifestFile) bool {
+	left := int64(maxSmallBytes)
+	return len(manifest) <= maxSmallFiles && !slices.ContainsFunc(manifest, func(m ManifestFile) bool {
+		left -= m.Size
+		return left < 0
+	})
+}
+
 // ManifestFile is a file in the agent's list of what it uploaded.
 type ManifestFile struct {
 	Path   string `json:"path"` // below the attempt's directory, as CheckPath allows
@@ -78,8 +93,9 @@ var ErrManifest = errors.New("malformed manifest")
 // Seal makes an attempt's files durable. When it returns nil, the files of the manifest are in the content store and
 // would survive a power cut, and the attempt accepts no more uploads. The steps are:
 //
-//  1. Compare every file with the manifest, and sync files and directories to the disk.
-//  2. Write the seal: the manifest as a file. From now on, a restart continues with step 3.
+//  1. Compare every file with the manifest, and sync it to the disk.
+//  2. Unless the manifest is small, sync the directories and write the seal: the manifest as a file. From now on, a
+//     restart continues with step 3.
 //  3. Move the files into the store, and sync its folders.
 //
 // It can be repeated after any error or crash, with the same result. It fails with ErrManifest, with ErrSealed if
@@ -116,7 +132,7 @@ func (us *Uploads) Seal(ctx context.Context, job string, epoch uint64, manifest 
 		a.setState(receiving)
 		return err
 	}
-	if err := writeSeal(a.sealFile(), manifest); err != nil {
+	if err := a.saveSeal(manifest); err != nil {
 		a.setState(receiving)
 		return err
 	}
@@ -164,7 +180,7 @@ func (a *attemptFolder) setState(s state) {
 	a.state.Store(int32(s))
 }
 
-// verifyFiles compares every file with the manifest, and syncs files and directories.
+// verifyFiles compares every file with the manifest, and syncs it.
 func (a *attemptFolder) verifyFiles(ctx context.Context, manifest []ManifestFile) error {
 	var mu sync.Mutex
 	var problems []Problem
@@ -183,7 +199,19 @@ func (a *attemptFolder) verifyFiles(ctx context.Context, manifest []ManifestFile
 	if len(problems) > 0 {
 		return &SealError{Problems: problems}
 	}
-	return parallel(directories(manifest), func(d string) error { return atomicfile.SyncDir(filepath.Join(a.dir, d)) })
+	return nil
+}
+
+// saveSeal makes the seal of verified files survive a restart, unless the manifest is small.
+func (a *attemptFolder) saveSeal(manifest []ManifestFile) error {
+	if isSmall(manifest) {
+		return nil
+	}
+	err := parallel(directories(manifest), func(d string) error { return atomicfile.SyncDir(filepath.Join(a.dir, d)) })
+	if err != nil {
+		return err
+	}
+	return writeSeal(a.sealFile(), manifest)
 }
 
 // verifyFile compares one file with the manifest and syncs it. It waits for a write in progress.
@@ -325,7 +353,7 @@ func (a *attemptFolder) forgetMoved(rel string) {
 
 // unseal removes the seal, so that files can be uploaded again.
 func (a *attemptFolder) unseal() error {
-	if err := os.Remove(a.sealFile()); err != nil {
+	if err := os.Remove(a.sealFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove a seal: %w", err)
 	}
 	a.inStore = false

@@ -461,7 +461,7 @@ func TestSealAfterCrash(t *testing.T) {
 	s := w.sftp("here", w.site("here"))
 	var m []uploads.ManifestFile
 	for i := range 4 {
-		b := []byte(fmt.Sprint("file", i))
+		b := []byte(strings.Repeat(fmt.Sprint("file", i), 4000)) // together they are not small
 		f, err := s.Create(fmt.Sprintf("/%s/1/%d", job, i))
 		check(t, err)
 		_, err = f.Write(b)
@@ -496,6 +496,26 @@ func TestSealAfterCrash(t *testing.T) {
 	check(t, w.uploads.Discard(t.Context(), job, 1))
 	if _, err := os.Stat(seal + ".tmp"); !os.IsNotExist(err) {
 		t.Errorf("left: %v", err)
+	}
+}
+
+// TestSmallSealAfterRestart: the files stay in the store, and a site that lost the answer is asked to send them again.
+func TestSmallSealAfterRestart(t *testing.T) {
+	w := newWorld(t)
+	job, key, b := w.lease("here", 1), w.site("here"), []byte("small")
+	m := []uploads.ManifestFile{{Path: "a", Size: int64(len(b)), SHA256: digest(b)}}
+	for range 2 {
+		f, err := w.sftp("here", key).Create("/" + job + "/1/a")
+		check(t, err)
+		_, err = f.Write(b)
+		check(t, errors.Join(err, f.Close(), w.uploads.Seal(t.Context(), job, 1, m)))
+		w.restart()
+		check(t, w.store.Verify(t.Context(), digest(b)))
+		var refused *uploads.SealError
+		if err := w.uploads.Seal(t.Context(), job, 1, m); !errors.As(err, &refused) ||
+			refused.Problems[0].Kind != uploads.Missing {
+			t.Fatalf("a seal after the restart: %v, want the file to be missing", err)
+		}
 	}
 }
 
