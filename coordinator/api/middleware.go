@@ -272,12 +272,17 @@ func mayBeRemote(c *fiber.Ctx) bool {
 		return true
 	}
 	for key := range c.Context().Request.Header.All() {
-		k := strings.ToLower(string(key))
-		if k == "forwarded" || k == "via" || k == "x-real-ip" || strings.HasPrefix(k, "x-forwarded-") {
+		if isProxyHeader(key) {
 			return true
 		}
 	}
 	return false
+}
+
+func isProxyHeader(key []byte) bool {
+	const prefix = "x-forwarded-"
+	is := func(key []byte, name string) bool { return bytes.EqualFold(key, []byte(name)) }
+	return is(key, "forwarded") || is(key, "via") || is(key, "x-real-ip") || is(key[:min(len(key), len(prefix))], prefix)
 }
 
 // refuseCrossOrigin refuses changes that a page of another origin requests. Otherwise any web page could change jobs

@@ -324,6 +324,17 @@ func (s *Service) check(
 	return out, nil
 }
 
+// givenInputs returns the names of a request's parameters that are inputs, sorted.
+func givenInputs(d *definition.Definition, given map[string][]string) (names []string) {
+	for name := range given {
+		if d.Input(name) != nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // inputReferences returns what a request names as files of each input, without uploads.
 func inputReferences(d *definition.Definition, given map[string][]string) map[string][]definition.Reference {
 	references := map[string][]definition.Reference{}

@@ -48,12 +48,9 @@ func (s *Service) resolveLinks(
 	ctx context.Context, p auth.Principal, d *definition.Definition, given map[string][]string,
 ) (resolved map[string][]string, problems []definition.Problem, failure error) {
 	resolved = make(map[string][]string, len(given))
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		resolved[name] = given[name]
+	maps.Copy(resolved, given)
+	for _, name := range givenInputs(d, given) {
 		in := d.Input(name)
-		if in == nil {
-			continue
-		}
 		resolved[name] = slices.Clone(given[name])
 		for i, text := range given[name] {
 			reference, err := s.referenceOfLink(ctx, p, in, text)

@@ -39,8 +39,8 @@ func (s *Service) takeUploads(
 	ctx context.Context, p auth.Principal, d *definition.Definition, r Request,
 ) (Request, error) {
 	given := r.Parameters
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if d.Input(name) == nil || !slices.ContainsFunc(given[name], isUploadReference) {
+	for _, name := range givenInputs(d, given) {
+		if !slices.ContainsFunc(given[name], isUploadReference) {
 			continue
 		}
 		for _, text := range given[name] {

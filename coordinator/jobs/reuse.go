@@ -168,6 +168,9 @@ func (s *Service) findBySpelling(
 // retracted returns the identifiers of the retracted files among a job's inputs. An error is only logged, because the
 // job exists already.
 func (s *Service) retracted(job string, inputs []*command.Input) []string {
+	if len(inputs) == 0 {
+		return nil
+	}
 	var found []string
 	err := s.cfg.State.View(func(v *state.View) (err error) {
 		found, err = v.RetractedInputs(inputs)

@@ -54,6 +54,9 @@ var (
 
 // ParseNumber reads a number: 1.5, 2e-3, 1D-3, −5.4, 1.5×10⁻³, 1 000 000, or +Inf.
 func ParseNumber(text string) (Number, error) {
+	if len(text) < maxExponent && text != "" && strings.Trim(text, "0123456789") == "" { // the most common form
+		return wholeNumber(text), nil
+	}
 	text = plainNumbers(text)
 	if groupsPattern.MatchString(text) {
 		text = withoutGroups.Replace(text)
@@ -83,6 +86,12 @@ func ParseNumber(text string) (Number, error) {
 		return Number{}, fmt.Errorf("must have an exponent from -%d to %d", maxExponent, maxExponent)
 	}
 	return n, nil
+}
+
+// wholeNumber returns the number of a text that has only digits.
+func wholeNumber(digits string) Number {
+	significant := strings.TrimLeft(digits, "0")
+	return Number{digits: strings.TrimRight(significant, "0"), exponent: max(0, len(significant)-1)}
 }
 
 // plainNumbers replaces the characters and the powers of ten of papers.
