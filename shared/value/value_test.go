@@ -48,6 +48,7 @@ var spellings = map[string][][2]string{
 		{"1 5", "!must be a number"}, {"210^3", "!must be a number"}, {"1e99999", "!exponent"},
 	},
 	"whole": {
+		{"000", "0"}, {"007", "7"}, {"1200", "1200"},
 		{"1e6", "1000000"}, {"2.0", "2"}, {"1.5e3", "1500"}, {"-0", "0"}, {"-2147483648", "-2147483648"},
 		{"1.5", "!whole number"}, {"1e-3", "!whole number"}, {"2147483648", "!32 bits"}, {"inf", "!whole number"},
 		{"1,000", "!without commas"},
