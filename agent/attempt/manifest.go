@@ -3,6 +3,7 @@ package attempt
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -44,6 +45,27 @@ func withHashes(lines []sentFile, sealed []siteapi.ManifestFile) []sentFile {
 	return complete
 }
 
+// maxEntryManifest is the greatest size in bytes of a manifest that is stored in the journal entry instead of a file.
+const maxEntryManifest = 1 << 10
+
+// saveSealed stores the manifest, and moves to the stage Sealed.
+func (a *Attempt) saveSealed(files []sentFile, logs []siteapi.Log) error {
+	data, err := json.Marshal(files)
+	if err != nil {
+		return fmt.Errorf("encode the manifest: %w", err)
+	}
+	inEntry := data
+	if len(data) > maxEntryManifest {
+		// The file is not synced. If a power cut damages it, the outputs are sent again.
+		if err := a.dir.write(a.dir.ownFile(manifestFile), data); err != nil {
+			return fmt.Errorf("write the manifest: %w", err)
+		}
+		inEntry = nil
+	}
+	return a.save(journal.Sealed, a.rt.Journal.PutUnsynced,
+		func(d *entryData) { d.Facts.Logs, d.Manifest, d.ManifestSize = logs, inEntry, int64(len(data)) })
+}
+
 // previousOutputs returns the outputs that were sealed before. If the coordinators do not have them any more, all of
 // them must be sent again.
 func (a *Attempt) previousOutputs() (outputs []sentFile, ok bool) {
@@ -64,6 +86,14 @@ func (a *Attempt) manifestSize() int64 {
 // readManifest returns the outputs that were sealed before. It reads no more than the agent has written, because a code
 // may have replaced the file.
 func (a *Attempt) readManifest() (files []sentFile, err error) {
+	a.mu.Lock()
+	inEntry := a.data.Manifest
+	a.mu.Unlock()
+	if inEntry != nil {
+		err = json.Unmarshal(inEntry, &files)
+		return files, err
+	}
+
 	f, _, err := a.dir.open(a.dir.ownFile(manifestFile))
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ type entryData struct {
 	Rule          int             `json:"rule,omitempty"`          // number of the policy's rule that allows the attempt
 	MaxOutput     int64           `json:"maxOutput,omitempty"`     // bytes of all outputs, by that rule; 0: no limit
 	AskedVersions []string        `json:"askedVersions,omitempty"` // software that the wrapper writes reports about
-	ManifestSize  int64           `json:"manifestSize,omitempty"`  // bytes of manifestFile; 0: it was not written yet
+	ManifestSize  int64           `json:"manifestSize,omitempty"`  // bytes of the manifest; 0: it was not written yet
 	UploadNode    string          `json:"uploadNode,omitempty"`    // id of the coordinator that receives the outputs
 	End           *batch.Record   `json:"end,omitempty"`           // nil: the job has not ended, or never ran
 	Placement     batch.Placement `json:"placement,omitzero"`      // where the batch system runs the job, by the policy
@@ -36,6 +36,7 @@ type entryData struct {
 	NoReport      bool            `json:"noReport,omitempty"` // the coordinators do not need the end of this attempt
 	Final         json.RawMessage `json:"final,omitempty"`    // the last message; it must be the same each time
 
+	Manifest      json.RawMessage   `json:"manifest,omitempty"`      // instead of manifestFile, if it is small
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"consort/agent/client"
-	"consort/agent/journal"
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
@@ -54,16 +52,7 @@ func (a *Attempt) upload(ctx context.Context) error {
 
 	a.keepResults(ctx, files)
 
-	data, err := json.Marshal(files)
-	if err != nil {
-		return fmt.Errorf("encode the manifest: %w", err)
-	}
-	// The file is not synced. If a power cut damages it, the outputs are sent again.
-	if err := a.dir.write(a.dir.ownFile(manifestFile), data); err != nil {
-		return fmt.Errorf("write the manifest: %w", err)
-	}
-	return a.save(journal.Sealed, a.rt.Journal.PutUnsynced,
-		func(d *entryData) { d.Facts.Logs, d.ManifestSize = logs, int64(len(data)) })
+	return a.saveSealed(files, logs)
 }
 
 // asLostOutputs turns a Failure for missing outputs into one of the site: when the job ended, they were complete.
