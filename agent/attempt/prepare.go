@@ -346,7 +346,7 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
 	}
-	p.Notice = a.notice(d)
+	p.Notice, p.HasLocalEnvironment = a.notice(d), a.rt.IsLocal
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.dir.work(), stdin)
 	}

@@ -47,6 +47,13 @@ const IDVariable = "CONSORT_BATCH_ID"
 // Program.TmpDir. That saves the two processes with which the wrapper makes and removes one.
 const TmpLinkVariable = "CONSORT_TMP_LINK"
 
+// SyncVariable is set if an adapter gives the wrapper a socket as its open file SyncFile. For one byte, it writes the
+// file system of the attempt to disk, and answers with the line "synced" or "failed". That saves the process for sync.
+const (
+	SyncVariable = "CONSORT_SYNC"
+	SyncFile     = 8
+)
+
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
 
@@ -74,6 +81,8 @@ type Program struct {
 
 	// Variables are those that the batch system sets for the code, in addition to Env.
 	Variables Variables
+	// HasLocalEnvironment is whether the wrapper gets only the variables that package local sets.
+	HasLocalEnvironment bool
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
@@ -223,10 +232,9 @@ func (p Program) script(dir string) string {
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@SESSION@", p.newSession(), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
+		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
-		"@ENVIRONMENT@", environment, "@COMMAND@", quoteAll(p.command()),
 	).Replace(wrapperText)
 }
 

@@ -72,6 +72,10 @@ write_exit() {
 # sync_outputs: writes the outputs, their directories, the logs and exit.new to disk. One call for the whole file system
 # is faster than one for each file. If sync does not have the option -f, it writes all file systems.
 sync_outputs() {
+	if [ -n "${CONSORT_SYNC:-}" ] && printf . >&8 && read -r answer <&8; then
+		[ "$answer" = synced ]
+		return
+	fi 2>/dev/null
 	"$sync" -f "$dir" && return
 	! "$sync" -f /dev/null && "$sync"
 }
@@ -79,7 +83,7 @@ sync_outputs() {
 # finish STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk before
 # the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
 finish() {
-	trap '' TERM HUP USR1 USR2 XCPU # the code has ended
+	trap '' TERM HUP USR1 USR2 XCPU PIPE # the code has ended
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || write_exit "$1" sync || exit 74
 	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
@@ -152,7 +156,7 @@ began=0
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
-@SESSION@env -i --@ENVIRONMENT@ "$mark" "$@"@COMMAND@ <"$stdin" >>"$stdout" 2>>"$stderr" 9<"$dir/started" &
+@START@ <"$stdin" >>"$stdout" 2>>"$stderr" 8<&- 9<"$dir/started" &
 pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@

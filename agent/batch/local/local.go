@@ -11,6 +11,7 @@
 //   - watch.go: follow a job to its end, and find running jobs after a restart
 //   - terminate.go: end all processes of a job
 //   - state.go: the state file
+//   - sync.go, tmplink.go: work that is done for the wrapper, which would need a process for it
 //   - sandbox.go, protected.go, confine.go: what a job can access; sandboxstart.go: a sandbox that fails
 //   - process.go, proc.go, memory.go: processes of the machine
 package local
