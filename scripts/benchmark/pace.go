@@ -36,8 +36,8 @@ func measurePace(ctx context.Context, b *bench) error {
 		return fmt.Errorf("build commit %s: %w\n%s", firstRelease, err, out)
 	}
 
-	const turns = 3
-	perTurn := choose(b.quick, 200, 1000)
+	const perTurn = 500
+	turns := choose(b.quick, 2, 8)
 	var got, old pace
 	for range turns {
 		if err := errors.Join(old.add(ctx, &release, perTurn), got.add(ctx, b, perTurn)); err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"sync"
 	"time"
@@ -70,13 +71,41 @@ func measureCreates(ctx context.Context, b *bench, s *server, d time.Duration) e
 	if err != nil {
 		return err
 	}
-	return errors.Join(compareCreates(ctx, b, "create, ", cluster{s}, e, d), e.close())
+	err = compareCreates(ctx, b, "create, ", cluster{s}, e, d)
+	if err == nil {
+		err = compareBareCreates(ctx, b, cluster{s}, e, d)
+	}
+	return errors.Join(err, e.close())
+}
+
+var probeDigest = strings.Repeat("ab", 32)
+
+// compareBareCreates measures what HTTP and the clients alone leave of the engine's rate. Its handler checks nothing.
+func compareBareCreates(ctx context.Context, b *bench, nodes cluster, e *engine, d time.Duration) error {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	create := func() error { return e.propose(ctx, createProbe("1.0.0", probeDigest)) }
+	bare := &fasthttp.Server{Handler: func(r *fasthttp.RequestCtx) {
+		if create() == nil {
+			r.SetStatusCode(fasthttp.StatusSeeOther)
+		}
+	}}
+	go bare.Serve(l) // an error shows in the requests
+	c := newCaller(l.Addr().String())
+	ceiling, got, err := measureInTurns(ctx, 64, d, nodes, create,
+		func() error { _, err := c.post("http://"+l.Addr().String(), "text=hello"); return err })
+	if err == nil {
+		b.table.addWithCeiling("the same with a handler that checks nothing", got.show(), ceiling.show(),
+			got.perSecond/ceiling.perSecond, 0)
+	}
+	return errors.Join(err, bare.Shutdown())
 }
 
 // compareCreates creates jobs at the first node and in an engine.
 func compareCreates(ctx context.Context, b *bench, figure string, nodes cluster, e *engine, d time.Duration) error {
-	digest := strings.Repeat("ab", 32)
-	err := e.publish(ctx, "probe", "1.0.0", digest)
+	err := e.publish(ctx, "probe", "1.0.0", probeDigest)
 	url, c := nodes[0].url()+"/rest/probe", newCaller(nodes[0].address)
 	c.token = nodes[0].token
 
@@ -86,7 +115,7 @@ func compareCreates(ctx context.Context, b *bench, figure string, nodes cluster,
 		}
 		var ceiling, got loadResult
 		ceiling, got, err = measureInTurns(ctx, load.clients, d, nodes,
-			func() error { return e.propose(ctx, createProbe("1.0.0", digest)) },
+			func() error { return e.propose(ctx, createProbe("1.0.0", probeDigest)) },
 			func() error { _, err := c.post(url, "text=hello"); return err })
 		if err == nil {
 			b.table.addWithCeiling(figure+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
@@ -97,11 +126,37 @@ func compareCreates(ctx context.Context, b *bench, figure string, nodes cluster,
 }
 
 func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) error {
-	c := newCaller(s.address)
-	job, err := c.post(s.url()+"/rest/probe", "text=hello")
+	completed, err := s.submit(ctx, "probe", false)
+	if err == nil {
+		err = s.waitCompleted(ctx, completed)
+	}
 	if err != nil {
 		return err
 	}
+	draft, err := newCaller(s.address).post(s.url()+"/rest/probe", "text=hello")
+	if err != nil {
+		return err
+	}
+
+	err = withPlain(b, draft, func(plain *server) error {
+		for _, load := range loads {
+			if err := compareReads(ctx, b, "read a job, "+load.name, s, plain, draft, load.clients, load.read, d); err != nil {
+				return err
+			}
+		}
+		return measureReadsDuringCreates(ctx, b, s, d, draft, plain.address)
+	})
+	if err != nil {
+		return err
+	}
+	job := s.url() + "/rest/probe/" + completed.ID
+	return withPlain(b, job, func(plain *server) error {
+		return compareReads(ctx, b, "read a completed job, 64 clients", s, plain, job, 64, 0, d)
+	})
+}
+
+// withPlain calls measure with a plain server that sends the document of a job.
+func withPlain(b *bench, job string, measure func(plain *server) error) error {
 	_, body, err := fasthttp.Get(nil, job)
 	if err != nil {
 		return err
@@ -111,19 +166,22 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 		return err
 	}
 	defer plain.stop()
+	return measure(plain)
+}
 
-	fast, plainJob := newCaller(plain.address), plain.url()+"/rest/probe/job"
-	for _, load := range loads {
-		ceiling, got, err := measureInTurns(ctx, load.clients, d, cluster{s},
-			func() error { _, err := fast.get(plainJob); return err },
-			func() error { _, err := c.get(job); return err })
-		if err != nil {
-			return err
-		}
-		b.table.addWithCeiling("read a job, "+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
-			load.read)
+// compareReads reads a job from the server and from a plain one.
+func compareReads(
+	ctx context.Context, b *bench, figure string, s, plain *server, job string, clients int, target float64,
+	d time.Duration,
+) error {
+	c, fast, plainJob := newCaller(s.address), newCaller(plain.address), plain.url()+"/rest/probe/job"
+	ceiling, got, err := measureInTurns(ctx, clients, d, cluster{s},
+		func() error { _, err := fast.get(plainJob); return err },
+		func() error { _, err := c.get(job); return err })
+	if err == nil {
+		b.table.addWithCeiling(figure, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond, target)
 	}
-	return measureReadsDuringCreates(ctx, b, s, d, job, plain.address)
+	return err
 }
 
 // measureReadsDuringCreates measures how long a client waits for a job while 64 others create jobs. Another client
