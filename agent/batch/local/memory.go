@@ -27,8 +27,8 @@ type memory struct {
 
 // trackMemory samples the memory of the job's processes until the job has ended.
 func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
+	p.memory.sampled.Store(peakOf(strconv.Itoa(p.pid))) // it has no children yet
 	for pause := firstSample; ; pause = min(2*pause, longestSample) {
-		p.memory.sampled.Store(max(p.memory.sampled.Load(), largestPeak(p.pid)))
 		select {
 		case <-ctx.Done():
 			return
@@ -36,6 +36,7 @@ func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 			return
 		case <-time.After(pause):
 		}
+		p.memory.sampled.Store(max(p.memory.sampled.Load(), largestPeak(p.pid)))
 	}
 }
 
