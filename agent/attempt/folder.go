@@ -14,7 +14,7 @@ import (
 
 // folder is the path of an attempt's private folder. All of its directories have mode 0700:
 //
-//	own/   attempt.json, manifest.json, inputs: the agent's own; a code in a sandbox cannot change them
+//	own/   attempt.json, manifest.json, inputs: the agent's own; a code in a sandbox cannot see them
 //	work/  the working directory: inputs, files, configuration; outputs are matched only here
 //	meta/  wrapper, started, exit, stdout, stderr, params.json, secrets.json, error, report-0, …
 //	home/  HOME

@@ -28,6 +28,7 @@ type Sandbox struct {
 	exposed []string // secret files whose folder cannot be hidden
 
 	cutsNetwork bool
+	hasChmod    bool // bubblewrap has the option --chmod, as from version 0.5
 }
 
 // CutsNetwork reports whether the sandbox supports batch.Spec.CutNetwork. Some machines forbid network namespaces.
@@ -59,6 +60,8 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 	if err := s.choosePaths(protected); err != nil {
 		return nil, err
 	}
+	help, _ := exec.CommandContext(ctx, program, "--help").Output() // after an error, the probe says more
+	s.hasChmod = strings.Contains(string(help), "--chmod")
 	if s.cutsNetwork = s.probe(ctx, protected, ownNetwork) == nil; s.cutsNetwork {
 		return s, nil
 	}
@@ -158,56 +161,77 @@ func (s *Sandbox) loginFolders() []string {
 	return existing
 }
 
-// command returns the arguments that run a program in the sandbox, with a job's data folders, cache and own mounts.
-func (s *Sandbox) command(data []string, cache string, own []string, argv ...string) []string {
+// jobView is what the sandbox of one job has in addition. All fields may be empty.
+type jobView struct {
+	options []string // of bubblewrap
+	folders []string // of the attempt; the job can change them
+	hidden  []string // in these folders
+	data    []string // read-only
+	cache   string
+}
+
+// command returns the arguments that run a program in the sandbox.
+func (s *Sandbox) command(job jobView, argv ...string) []string {
 	// The user namespace prevents the job from reading the agent's files through /proc/PID/root.
 	all := []string{s.program, "--unshare-user", "--cap-drop", "ALL", "--dev-bind", "/", "/"}
-	all = slices.Concat(all, s.protectingMounts(data), own, mounts("--ro-bind", withoutLinks(data)))
-	if cache != "" {
-		all = append(all, "--tmpfs", filepath.Dir(cache), "--bind", cache, cache, "--remount-ro", filepath.Dir(cache))
+	all = slices.Concat(all, s.protectingMounts(job.data), job.options, mounts("--bind", job.folders))
+	for _, dir := range job.hidden {
+		all = append(all, "--tmpfs", dir)
 	}
-	for _, dir := range s.hidden {
-		all = append(all, "--remount-ro", dir)
+	all = append(all, mounts("--ro-bind", withoutLinks(job.data))...)
+	visible := job.folders
+	if job.cache != "" {
+		caches := filepath.Dir(job.cache)
+		all = append(all, "--tmpfs", caches, "--bind", job.cache, job.cache, "--remount-ro", caches)
+		visible = append(slices.Clone(visible), caches)
 	}
-	return append(append(all, "--"), argv...)
+	return slices.Concat(all, s.refuseWrites(slices.Concat(s.hidden, job.hidden), visible), []string{"--"}, argv)
+}
+
+// refuseWrites returns the arguments that make writes to hidden folders fail, so that no file disappears in silence.
+// Bubblewrap reads the list of all mounts for each one that it makes read-only. So modes are used where possible: a job
+// that changes them reaches only memory of its own.
+func (s *Sandbox) refuseWrites(hidden, visible []string) (args []string) {
+	if !s.hasChmod {
+		for _, dir := range hidden {
+			args = append(args, "--remount-ro", dir)
+		}
+		return args
+	}
+	between := slices.DeleteFunc(parents(visible), func(dir string) bool {
+		return !covers(hidden, dir) || covers(visible, dir)
+	})
+	for _, dir := range slices.Concat(hidden, between) {
+		args = append(args, "--chmod", "0555", dir)
+	}
+	return args
 }
 
 // wrap returns the arguments that run a job's wrapper in the sandbox.
 func (s *Sandbox) wrap(spec batch.Spec, argv ...string) ([]string, error) {
-	own, err := attemptMounts(spec)
-	if err != nil {
-		return nil, err
-	}
-	if s.tmp != "" && spec.TmpDir != "" {
-		own = append([]string{"--bind", spec.TmpDir, s.tmp}, own...)
-	}
-	if spec.CutNetwork {
-		own = append(own, ownNetwork)
-	}
-	return s.command(spec.DataFolders, spec.CacheDir, own, argv...), nil
-}
-
-// attemptMounts returns the mounts of the attempt's folder. It is a single mount, so that a job can rename its
-// temporary files to outputs.
-func attemptMounts(spec batch.Spec) ([]string, error) {
-	var own []string
+	job := jobView{data: spec.DataFolders, cache: spec.CacheDir}
 	for _, dir := range []string{filepath.Dir(spec.WorkDir), spec.Dir} {
 		dir, err := realPath(dir)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(own, filepath.Dir(dir)) { // it is part of the first mount
-			own = append(own, "--bind", dir, dir)
-		}
+		job.folders = append(job.folders, dir)
 	}
+	job.folders = outermost(job.folders) // a single mount, so that a job can rename its temporary files to outputs
 	if spec.ReadOnlyDir != "" {
-		fixed, err := realPath(spec.ReadOnlyDir)
+		dir, err := realPath(spec.ReadOnlyDir)
 		if err != nil {
 			return nil, err
 		}
-		own = append(own, "--ro-bind", fixed, fixed)
+		job.hidden = []string{dir}
 	}
-	return own, nil
+	if s.tmp != "" && spec.TmpDir != "" {
+		job.options = []string{"--bind", spec.TmpDir, s.tmp}
+	}
+	if spec.CutNetwork {
+		job.options = append(job.options, ownNetwork)
+	}
+	return s.command(job, argv...), nil
 }
 
 // isSandboxed reports whether a process has a user namespace of its own, as all jobs in a sandbox have. The process
@@ -241,7 +265,7 @@ for f do
 done`
 	files := append([]string{strconv.Itoa(len(protected.Secrets))},
 		append(slices.Clone(protected.Secrets), protected.ReadOnly...)...)
-	argv := s.command(nil, "", options, append([]string{shell, "-c", script, shell}, files...)...)
+	argv := s.command(jobView{options: options}, append([]string{shell, "-c", script, shell}, files...)...)
 	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()
 	for try := 1; try < sandboxTries && err != nil && isSandboxError(out); try++ {
 		out, err = exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput()

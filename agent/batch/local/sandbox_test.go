@@ -66,9 +66,15 @@ func TestInSandbox(t *testing.T) {
 
 // TestSandboxHides: a job can neither read nor change the agent's files.
 func TestSandboxHides(t *testing.T) {
+	t.Run("as installed", func(t *testing.T) { testSandboxHides(t, func(*Sandbox) {}) })
+	t.Run("without chmod", func(t *testing.T) { testSandboxHides(t, func(s *Sandbox) { s.hasChmod = false }) })
+}
+
+func testSandboxHides(t *testing.T, change func(*Sandbox)) {
 	f := newFixture(t)
 	other := batchtest.NewSpec(t, f.jobs, "exit 0")
 	box, agent := newSandbox(t, f.jobs)
+	change(box)
 	f.cfg.Sandbox = box
 	f.Restart(t)
 	program, err := os.Readlink(filepath.Join(agent, "program"))
@@ -91,6 +97,8 @@ func TestSandboxHides(t *testing.T) {
 		"replace the program":       `echo x >new && mv -f new "$P"`,
 		"change the agent's notes":  `echo x >../own/attempt.json`,
 		"replace the agent's notes": `mv ../own ../old`,
+		"write next to the attempt": `echo x >../../file || echo x >"$J/file"`,
+		"reach the key by a mode":   `chmod 700 "$A"; cat "$A/agent.key"`,
 	}
 	if canConfine() {
 		scripts["signal the agent"] = fmt.Sprintf("kill -0 %d", os.Getpid())
