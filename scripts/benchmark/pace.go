@@ -36,8 +36,7 @@ func measurePace(ctx context.Context, b *bench) error {
 		return fmt.Errorf("build commit %s: %w\n%s", firstRelease, err, out)
 	}
 
-	const perTurn = 500
-	turns := choose(b.quick, 2, 8)
+	turns, perTurn := choose(b.quick, 3, 5), choose(b.quick, 200, 1000)
 	var got, old pace
 	for range turns {
 		if err := errors.Join(old.add(ctx, &release, perTurn), got.add(ctx, b, perTurn)); err != nil {
