@@ -16,7 +16,8 @@ func (p Program) startScript(environment string) string {
 	variables := environment + ` "$mark" "$@"`
 	if p.HasLocalEnvironment && p.RunLimit == 0 && command[0] == "/bin/sh" &&
 		!slices.ContainsFunc(p.Env, shellVariable.MatchString) {
-		return "(unset PATH PWD OLDPWD SHLVL " + TmpLinkVariable + " " + SyncVariable +
+		// Unlike other shells, bash does not ignore INT and QUIT after exec in a subshell in the background.
+		return "(trap '' INT QUIT; unset PATH PWD OLDPWD SHLVL " + TmpLinkVariable + " " + SyncVariable +
 			"; export" + variables + "; exec" + quoteAll(command) + ")"
 	}
 	return p.newSession() + "env -i --" + variables + quoteAll(command)

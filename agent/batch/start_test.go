@@ -37,7 +37,7 @@ func (a *attempt) localCommand(t *testing.T) (cmd *exec.Cmd, agent *os.File) {
 	return cmd, agent
 }
 
-// TestStartWithoutEnv: a script gets the same variables and files with and without the command env.
+// TestStartWithoutEnv: a script gets the same variables, files and signals with and without the command env.
 func TestStartWithoutEnv(t *testing.T) {
 	shells(t, func(t *testing.T, shell []string) {
 		for _, env := range [][]string{
@@ -47,7 +47,8 @@ func TestStartWithoutEnv(t *testing.T) {
 			var got [2][]string
 			for i := range got {
 				a := newAttempt(t, shell, "/bin/sh", "-c",
-					`[ ! -e /proc/$$/fd/8 ] && tr '\n\0' ' \n' </proc/$$/environ && echo "$0 $1"`, "it's", "$HOME")
+					`[ ! -e /proc/$$/fd/8 ] && tr '\n\0' ' \n' </proc/$$/environ && echo "$0 $1" && `+
+						`grep SigIgn /proc/$$/status`, "it's", "$HOME")
 				a.Env, a.HasLocalEnvironment = env, i == 1
 				cmd, agent := a.localCommand(t)
 				agent.Close()
