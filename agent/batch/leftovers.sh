@@ -50,7 +50,7 @@ leftovers_work() {
 # read_clock: sets now, in units of 10 ms.
 read_clock() {
 	read -r now _ </proc/uptime
-	now=${now%.*}${now#*.}
+	now=$((${now%.*} * 100 + 1${now#*.} - 100)) # a number such as 019 would count as octal
 }
 
 # await_leftovers: waits until the processes have ended. If they must be ended, it sets why, as Leftovers.Why.

@@ -168,3 +168,17 @@ func TestShortTmpDir(t *testing.T) {
 		}
 	})
 }
+
+// TestClockOfNewMachine: in some containers, the time since the boot begins at 0 when the job starts.
+func TestClockOfNewMachine(t *testing.T) {
+	shells(t, func(t *testing.T, shell []string) {
+		for uptime, want := range map[string]string{"0.09": "9", "0.19": "19", "1234.08": "123408"} {
+			script := strings.ReplaceAll(leftoversScript(), "</proc/uptime", "") + "\nread_clock; echo $((now))"
+			cmd := exec.Command(shell[0], append(shell[1:], "-c", script)...)
+			cmd.Stdin = strings.NewReader(uptime + " 0.00\n")
+			if got, err := cmd.CombinedOutput(); err != nil || string(got) != want+"\n" {
+				t.Errorf("after %s s: %q, %v; want %s", uptime, got, err, want)
+			}
+		}
+	})
+}
