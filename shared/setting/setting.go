@@ -79,7 +79,7 @@ var All = []Setting{
 	},
 	{
 		Field: MoreMemoryField, Flag: "more-memory", Switch: true,
-		Usage: "after a kill for memory, try again with twice as much; `true` or false, if the code is not to decide",
+		Usage: "after a kill for memory, try again with twice as much; =false if the code asks for that and you do not",
 		Title: "More memory if needed", About: "If the job is killed for memory, it is tried again with twice as much.",
 		access: one(func(v *Values) **bool { return &v.MoreMemory }, parseMoreMemory, strconv.FormatBool),
 	},

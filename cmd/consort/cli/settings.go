@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"consort/shared/setting"
 )
@@ -18,13 +19,19 @@ func addSettingFlags(cmd *cobra.Command) {
 			flags.String(s.Flag, "", s.Usage)
 		}
 		if s.Switch {
-			flags.Lookup(s.Flag).NoOptDefVal = "true"
+			flag := flags.Lookup(s.Flag)
+			flag.Value, flag.NoOptDefVal = switchValue{flag.Value}, "true"
 		}
 		if s.Alias != "" {
 			flags.Var(flags.Lookup(s.Flag).Value, s.Alias, "the same as --"+s.Flag+", by its name in UWS: `text`")
 		}
 	}
 }
+
+// switchValue is a text that the help shows as a switch. Unlike a bool, it is empty unless the flag is given.
+type switchValue struct{ pflag.Value }
+
+func (switchValue) Type() string { return "bool" }
 
 // readSettingFlags reads the flags of addSettingFlags.
 func readSettingFlags(cmd *cobra.Command) (setting.Values, error) {
