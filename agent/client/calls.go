@@ -115,14 +115,21 @@ func (c *Client) OffsetsForPush(
 	}
 }
 
+// So many outputs of so many bytes together are quickly sent again.
+const (
+	fewFiles = 16
+	fewBytes = 64 << 10
+)
+
 // Seal has the files that were sent to a node checked, synced and moved into the store. See also IsAway.
 func (c *Client) Seal(ctx context.Context, ref Ref, node string, files []siteapi.File) (siteapi.SealResponse, error) {
-	timeout := sealTimeout
+	timeout, size := sealTimeout, int64(0)
 	for _, f := range files {
-		timeout += time.Duration(f.Size/slowestDisk) * time.Second
+		timeout, size = timeout+time.Duration(f.Size/slowestDisk)*time.Second, size+f.Size
 	}
+	message := siteapi.SealRequest{Node: node, Files: files, CanResend: len(files) <= fewFiles && size <= fewBytes}
 	var answer siteapi.SealResponse
-	err := c.post(ctx, ref, "seal", siteapi.SealRequest{Node: node, Files: files}, timeout, &answer)
+	err := c.post(ctx, ref, "seal", message, timeout, &answer)
 	return answer, err
 }
 

@@ -63,6 +63,7 @@ type Uploads interface {
 	SealedFile(job string, epoch uint64, path string) (uploads.ManifestFile, bool, error)
 	Sealed(job string, epoch uint64) (bool, error)
 	Seal(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
+	SealInMemory(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
 	Discard(ctx context.Context, job string, epoch uint64) error
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }

@@ -113,7 +113,11 @@ func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest
 		files[i] = uploads.ManifestFile{Path: f.Path, Size: f.Size, SHA256: f.SHA256}
 		proofs[i] = s.outputProof(a, f.Path, f.SHA256, f.Size)
 	}
-	err := s.cfg.Uploads.Seal(ctx, a.Job, a.Epoch, files)
+	seal := s.cfg.Uploads.Seal
+	if r.CanResend && !isStayUpload(a.Epoch) {
+		seal = s.cfg.Uploads.SealInMemory
+	}
+	err := seal(ctx, a.Job, a.Epoch, files)
 	if err == nil {
 		err = s.makeSafe(ctx, files)
 	}

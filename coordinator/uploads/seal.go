@@ -28,21 +28,6 @@ import (
 // much faster than one after the other.
 const sealWorkers = 64
 
-// A manifest with at most so many files and bytes is small. Its seal is only in memory: after a restart, sending the
-// files again costs less than the syncs of a seal for every job.
-const (
-	maxSmallFiles = 16
-	maxSmallBytes = 64 << 10
-)
-
-func isSmall(manifest []ManifestFile) bool {
-	left := int64(maxSmallBytes)
-	return len(manifest) <= maxSmallFiles && !slices.ContainsFunc(manifest, func(m ManifestFile) bool {
-		left -= m.Size
-		return left < 0
-	})
-}
-
 // ManifestFile is a file in the agent's list of what it uploaded.
 type ManifestFile struct {
 	Path   string `json:"path"` // below the attempt's directory, as CheckPath allows
@@ -94,8 +79,7 @@ var ErrManifest = errors.New("malformed manifest")
 // would survive a power cut, and the attempt accepts no more uploads. The steps are:
 //
 //  1. Compare every file with the manifest, and sync it to the disk.
-//  2. Unless the manifest is small, sync the directories and write the seal: the manifest as a file. From now on, a
-//     restart continues with step 3.
+//  2. Sync the directories, and write the seal: the manifest as a file. From now on, a restart continues with step 3.
 //  3. Move the files into the store, and sync its folders.
 //
 // It can be repeated after any error or crash, with the same result. It fails with ErrManifest, with ErrSealed if
@@ -105,12 +89,23 @@ var ErrManifest = errors.New("malformed manifest")
 // Only files that this attempt uploaded count, even if the store has the same content. Otherwise a site could get the
 // result of another user by its SHA-256. Discard removes files that are not in the manifest.
 func (us *Uploads) Seal(ctx context.Context, job string, epoch uint64, manifest []ManifestFile) error {
+	return us.seal(ctx, attemptID{job, epoch}, manifest, (*attemptFolder).saveSeal)
+}
+
+// SealInMemory is Seal without step 2. The files are as durable, but after a restart the attempt is not sealed.
+func (us *Uploads) SealInMemory(ctx context.Context, job string, epoch uint64, manifest []ManifestFile) error {
+	return us.seal(ctx, attemptID{job, epoch}, manifest, func(*attemptFolder, []ManifestFile) error { return nil })
+}
+
+func (us *Uploads) seal(
+	ctx context.Context, id attemptID, manifest []ManifestFile, save func(*attemptFolder, []ManifestFile) error,
+) error {
 	failpoint.Here("content-after-rename-before-seal")
 	want, err := checkManifest(manifest)
 	if err != nil {
 		return err
 	}
-	a, err := us.folder(attemptID{job, epoch})
+	a, err := us.folder(id)
 	if err != nil {
 		return err
 	}
@@ -132,7 +127,7 @@ func (us *Uploads) Seal(ctx context.Context, job string, epoch uint64, manifest 
 		a.setState(receiving)
 		return err
 	}
-	if err := a.saveSeal(manifest); err != nil {
+	if err := save(a, manifest); err != nil {
 		a.setState(receiving)
 		return err
 	}
@@ -202,11 +197,8 @@ func (a *attemptFolder) verifyFiles(ctx context.Context, manifest []ManifestFile
 	return nil
 }
 
-// saveSeal makes the seal of verified files survive a restart, unless the manifest is small.
+// saveSeal makes the seal of verified files survive a restart.
 func (a *attemptFolder) saveSeal(manifest []ManifestFile) error {
-	if isSmall(manifest) {
-		return nil
-	}
 	err := parallel(directories(manifest), func(d string) error { return atomicfile.SyncDir(filepath.Join(a.dir, d)) })
 	if err != nil {
 		return err

@@ -461,7 +461,7 @@ func TestSealAfterCrash(t *testing.T) {
 	s := w.sftp("here", w.site("here"))
 	var m []uploads.ManifestFile
 	for i := range 4 {
-		b := []byte(strings.Repeat(fmt.Sprint("file", i), 4000)) // together they are not small
+		b := []byte(fmt.Sprint("file", i))
 		f, err := s.Create(fmt.Sprintf("/%s/1/%d", job, i))
 		check(t, err)
 		_, err = f.Write(b)
@@ -499,8 +499,8 @@ func TestSealAfterCrash(t *testing.T) {
 	}
 }
 
-// TestSmallSealAfterRestart: the files stay in the store, and a site that lost the answer is asked to send them again.
-func TestSmallSealAfterRestart(t *testing.T) {
+// TestSealInMemory: the files stay in the store, and a site that lost the answer is asked to send them again.
+func TestSealInMemory(t *testing.T) {
 	w := newWorld(t)
 	job, key, b := w.lease("here", 1), w.site("here"), []byte("small")
 	m := []uploads.ManifestFile{{Path: "a", Size: int64(len(b)), SHA256: digest(b)}}
@@ -508,7 +508,7 @@ func TestSmallSealAfterRestart(t *testing.T) {
 		f, err := w.sftp("here", key).Create("/" + job + "/1/a")
 		check(t, err)
 		_, err = f.Write(b)
-		check(t, errors.Join(err, f.Close(), w.uploads.Seal(t.Context(), job, 1, m)))
+		check(t, errors.Join(err, f.Close(), w.uploads.SealInMemory(t.Context(), job, 1, m)))
 		w.restart()
 		check(t, w.store.Verify(t.Context(), digest(b)))
 		var refused *uploads.SealError

@@ -10,7 +10,7 @@
 // Files on disk:
 //
 //	<dir>/<job>/<epoch>/…     uploads of one attempt; the root of its SFTP session
-//	<dir>/<job>/<epoch>.seal  manifest of a sealed attempt, unless it is small
+//	<dir>/<job>/<epoch>.seal  manifest of a sealed attempt; see also SealInMemory
 package uploads
 
 import (

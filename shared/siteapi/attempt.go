@@ -148,6 +148,9 @@ type SealRequest struct {
 	// Node is the coordinator that received the files, see SSHVersion. Empty: the one that gets this request.
 	Node  string `json:"node,omitempty"`
 	Files []File `json:"files"`
+	// CanResend means that the site would rather send the files again after a restart of the node than have it store
+	// their list, which needs four syncs.
+	CanResend bool `json:"canResend,omitempty"`
 }
 
 // SealResponse lists the files that are missing or wrong. The agent uploads these again, then repeats the SealRequest.
