@@ -35,7 +35,7 @@ type Runtime struct {
 	System       string             // name of the batch system: local, slurm, …
 	Keep         bool               // do not remove the folders of ended attempts, to debug a code
 	Wrapper      WrapperOptions     // what the batch system leaves to the wrapper
-	IsLocal      bool               // the batch system takes each job at once, and uses its name as the id
+	IsLocal      bool               // the batch system is local: it takes each job at once, and uses its name as the id
 	Sandboxed    bool               // the batch system makes batch.Spec.DataFolders read-only for the code
 	CutsNetwork  bool               // the batch system supports batch.Spec.CutNetwork
 	Private      []string           // files and folders that no data folder may overlap

@@ -33,7 +33,7 @@ func (a *Attempt) submit(ctx context.Context) error {
 		d.Facts.BatchID = id
 		d.Facts.Submitted = firstTime(accepted.UTC(), now())
 	})
-	if a.rt.IsLocal {
+	if a.rt.IsLocal { // the first copy has the id already
 		return err
 	}
 	// The copy now has the batch system's id, which is needed to query the accounting.

@@ -115,7 +115,7 @@ func (c *Client) OffsetsForPush(
 	}
 }
 
-// So many outputs of so many bytes together are quickly sent again.
+// Outputs within both limits are quickly sent again; see siteapi.SealRequest.CanResend.
 const (
 	fewFiles = 16
 	fewBytes = 64 << 10

@@ -27,7 +27,7 @@ type memory struct {
 
 // trackMemory samples the memory of the job's processes until the job has ended.
 func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
-	p.memory.sampled.Store(peakOf(strconv.Itoa(p.pid))) // it has no children yet
+	p.memory.sampled.Store(peakOf(strconv.Itoa(p.pid))) // for a job that ends before the first pause does
 	for pause := firstSample; ; pause = min(2*pause, longestSample) {
 		select {
 		case <-ctx.Done():

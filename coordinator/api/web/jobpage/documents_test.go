@@ -44,6 +44,9 @@ func TestDocumentsAndGallery(t *testing.T) {
 			!strings.HasPrefix(got.Header.Get("Content-Security-Policy"), want[1]) {
 			t.Errorf("%s: got %v %s, want %q", query, got.Header, got.Text(), want)
 		}
+		if p := got.Header.Get("Content-Security-Policy"); strings.Contains(p, "*") || strings.Contains(p, "http") {
+			t.Errorf("%s: the policy is %q, want one that allows no requests", query, p)
+		}
 		w.bob.Open(404, job+"/view?"+query)
 	}
 	w.bob.Open(404, job+"/plot?result=answer")
