@@ -35,6 +35,11 @@ type groupCommit struct {
 func (g *groupCommit) add(p *proposal) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if len(g.waiting) == 0 {
+		p.done = make(chan struct{})
+	} else {
+		p.done = g.waiting[0].done
+	}
 	g.waiting = append(g.waiting, p)
 	if len(g.waiting) == g.expected {
 		close(g.gathered)

@@ -16,6 +16,7 @@ type metrics struct {
 
 	proposeSeconds prometheus.Histogram
 	outcomes       *prometheus.CounterVec
+	succeeded      prometheus.Counter // of outcomes
 	logSeconds     prometheus.Histogram
 	snapshotBytes  prometheus.Gauge
 	snapshotTime   prometheus.Gauge
@@ -36,6 +37,7 @@ func newMetrics(r *Replica) (*metrics, error) {
 		snapshotTime: prometheus.NewGauge(prometheus.GaugeOpts{Name: "consort_raft_snapshot_timestamp_seconds",
 			Help: "When the last snapshot since the start was taken."}),
 	}
+	m.succeeded = m.outcomes.WithLabelValues(outcomeName(nil))
 	m.collectors = append(m.gauges(r), m.proposeSeconds, m.outcomes, m.logSeconds, m.snapshotBytes, m.snapshotTime)
 	if m.registerer == nil {
 		return m, nil
@@ -92,10 +94,12 @@ func (m *metrics) unregister() {
 }
 
 func (m *metrics) proposed(took time.Duration, err error) {
-	m.outcomes.WithLabelValues(outcomeName(err)).Inc()
-	if err == nil {
-		m.proposeSeconds.Observe(took.Seconds())
+	if err != nil {
+		m.outcomes.WithLabelValues(outcomeName(err)).Inc()
+		return
 	}
+	m.succeeded.Inc()
+	m.proposeSeconds.Observe(took.Seconds())
 }
 
 func outcomeName(err error) string {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,44 +38,66 @@ func (r *Replica) Propose(ctx context.Context, data []byte) (result any, index u
 		return nil, 0, fmt.Errorf("propose a command of %d bytes: want 1 to %d", len(data), MaxCommand)
 	}
 	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
-	defer cancel()
-	out, err := runAtLeader(ctx, r,
-		func(l *leadership) (outcome, error) { return r.proposeAsLeader(ctx, l, data) },
-		func(ctx context.Context, addr string) (outcome, error) { return r.forwardCommand(ctx, addr, data) })
-	if err == nil && r.WaitIndex(ctx, out.index) != nil {
+	limit := r.limits.after(r.ctx, start, r.cfg.Timeout)
+	deadline, _ := limit.Deadline()
+	out, err := runAtLeader(ctx, limit, r,
+		func(l *leadership) (outcome, error) { return r.proposeAsLeader(ctx, limit, l, data) },
+		func(ctx context.Context, addr string) (outcome, error) {
+			ctx, cancel := context.WithDeadline(ctx, deadline)
+			defer cancel()
+			return r.forwardCommand(ctx, addr, data)
+		})
+	if err == nil && r.applied.wait(ctx, out.index, limit.Done()) != nil {
 		err = fmt.Errorf("%w: this node is behind the others", ErrUnknown)
 	}
 	r.metrics.proposed(time.Since(start), err)
 	return out.result, out.index, err
 }
 
-// proposeAsLeader appends a command to the log and waits for its result.
-func (r *Replica) proposeAsLeader(ctx context.Context, l *leadership, data []byte) (outcome, error) {
-	if err := ctx.Err(); err != nil {
-		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, err)
+// proposeAsLeader appends a command to the log and waits for its result. limit ends also when the node stops.
+func (r *Replica) proposeAsLeader(ctx, limit context.Context, l *leadership, data []byte) (outcome, error) {
+	if !r.enterFlight(ctx, limit) {
+		if r.ctx.Err() != nil {
+			return outcome{}, ErrStopped
+		}
+		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, cmp.Or(ctx.Err(), limit.Err()))
 	}
-	select {
-	case r.inFlight <- struct{}{}:
-	case <-ctx.Done():
-		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, ctx.Err())
-	case <-r.ctx.Done():
-		return outcome{}, ErrStopped
-	}
-	p := &proposal{data: data, leadership: l, done: make(chan struct{})}
+	p := &proposal{data: data, leadership: l}
 	r.groups.add(p)
 
 	select {
 	case <-p.done:
 		return p.outcome, p.err
 	case <-ctx.Done():
-		if p.take() {
-			return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, ctx.Err())
-		}
-		return outcome{}, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
-	case <-r.ctx.Done():
-		return outcome{}, fmt.Errorf("%w: the node stopped", ErrUnknown)
+	case <-limit.Done():
 	}
+	switch why := cmp.Or(ctx.Err(), limit.Err()); {
+	case r.ctx.Err() != nil:
+		return outcome{}, fmt.Errorf("%w: the node stopped", ErrUnknown)
+	case p.take():
+		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, why)
+	default:
+		return outcome{}, fmt.Errorf("%w: %w", ErrUnknown, why)
+	}
+}
+
+// enterFlight waits for a place among the commands in flight. It reports false if one of the contexts ends first.
+func (r *Replica) enterFlight(ctx, limit context.Context) bool {
+	if ctx.Err() != nil || limit.Err() != nil {
+		return false
+	}
+	select {
+	case r.inFlight <- struct{}{}: // costs less than a choice among three
+		return true
+	default:
+	}
+	select {
+	case r.inFlight <- struct{}{}:
+		return true
+	case <-ctx.Done():
+	case <-limit.Done():
+	}
+	return false
 }
 
 // proposal is a command on its way through the leader.
@@ -84,7 +107,7 @@ type proposal struct {
 	taken      atomic.Bool
 	future     raft.ApplyFuture // nil if the caller gave up first, or the term has ended
 
-	done    chan struct{} // closed when outcome and err are set
+	done    chan struct{} // of its group; closed when outcome and err are set
 	outcome outcome
 	err     error
 }
@@ -101,8 +124,8 @@ func (r *Replica) sendGroup(group []*proposal) {
 			p.outcome, p.err = outcomeOf(p.future)
 		}
 		<-r.inFlight
-		close(p.done)
 	}
+	close(group[0].done)
 }
 
 // appendToLog sets the times of commands and passes them to Raft. Only one group does so at a time, so that the times
@@ -110,7 +133,7 @@ func (r *Replica) sendGroup(group []*proposal) {
 func (r *Replica) appendToLog(group []*proposal) {
 	r.appending <- struct{}{}
 	defer func() { <-r.appending }()
-	r.lastGroup = group[len(group)-1].done
+	r.lastGroup = group[0].done
 	if r.cfg.Stamp != nil { // all before the first is sent, so that Raft writes them together
 		for _, p := range group {
 			p.data = r.cfg.Stamp(p.data, p.leadership.clock.now())
@@ -191,9 +214,7 @@ func (r *Replica) handlePropose(ctx context.Context, _ string, data []byte) ([]b
 	if len(data) == 0 || len(data) > MaxCommand {
 		return nil, fmt.Errorf("forwarded command has %d bytes: want 1 to %d", len(data), MaxCommand)
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
-	defer cancel()
-	out, err := r.proposeAsLeader(ctx, l, data)
+	out, err := r.proposeAsLeader(ctx, r.limits.after(r.ctx, time.Now(), r.cfg.Timeout), l, data)
 	if err != nil {
 		return nil, err
 	}

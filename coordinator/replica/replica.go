@@ -174,6 +174,7 @@ type Replica struct {
 	lastGroup   chan struct{} // guarded by appending: closed when the commands in the log have their results
 	inFlight    chan struct{} // semaphore: commands that were proposed and have no result yet
 	groups      groupCommit
+	limits      timeLimit                // of commands
 	raftCalls   chan struct{}            // semaphore: other calls of Raft, which may continue when their callers have given up
 	sharedReads sharedCall               // of ReadIndex on this node
 	quickVoters atomic.Pointer[[]string] // ids of those that confirmed the term last time

@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 10 * time.Second
+		var limits timeLimit
+		node, stop := context.WithCancel(t.Context())
+		for _, pause := range []time.Duration{0, time.Millisecond, 98 * time.Millisecond, time.Millisecond, time.Hour} {
+			time.Sleep(pause)
+			deadline, _ := limits.after(node, time.Now(), timeout).Deadline()
+			if left := time.Until(deadline); left > timeout || left < timeout*99/100 {
+				t.Errorf("after a pause of %v a command has %v, want 99 to 100 %% of %v", pause, left, timeout)
+			}
+		}
+		limit := limits.after(node, time.Now(), timeout)
+		if stop(); limit.Err() == nil {
+			t.Error("the limit has not ended with the node")
+		}
+	})
+}
+
+// TestTimeout: Config.Timeout ends the wait of callers whose contexts have no deadline.
+func TestTimeout(t *testing.T) {
+	n := cluster(t, 1)[0]
+	h := held{n.machine, make(chan struct{})}
+	n.tune = func(c *Config) { c.Machine, c.MaxInFlight, c.Timeout = h, 1, 300*time.Millisecond }
+	r := n.start(t)
+	eventually(t, "the node leads", r.Leading)
+	for _, tt := range []struct {
+		command string
+		want    error
+	}{{"hold", ErrUnknown}, {"no room", ErrOverloaded}} {
+		_, _, err := r.Propose(t.Context(), []byte(tt.command))
+		if !errors.Is(err, tt.want) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: %v, want %v after the time limit", tt.command, err, tt.want)
+		}
+	}
+	close(h.hold)
+	eventually(t, "only the first command is applied", func() bool {
+		return len(r.inFlight) == 0 && slices.Equal(n.machine.commands(), []string{"hold"})
+	})
+}
+
+// TestTimeoutWithoutLeader: the wait for a leader ends with Config.Timeout, even if LeaderWait is longer.
+func TestTimeoutWithoutLeader(t *testing.T) {
+	n := cluster(t, 3)[0]
+	n.tune = func(c *Config) { c.Timeout, c.LeaderWait = 50*time.Millisecond, time.Hour }
+	_, _, err := n.start(t).Propose(t.Context(), []byte("a"))
+	if !errors.Is(err, ErrNotLeader) || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want ErrNotLeader after the time limit", err)
+	}
+}
