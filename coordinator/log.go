@@ -140,7 +140,7 @@ func (s *Server) publish(events []state.Event) {
 	s.chains.Add(events)
 	out := make([]watch.Event, len(events))
 	for i, e := range events {
-		out[i] = watch.Event{Job: e.Job, Site: e.Site}
+		out[i] = watch.Event{Job: e.Job, Site: e.Site, Draft: e.IsNewDraft()}
 		if e.Kind == state.StayEvent {
 			out[i].Site = state.StayTopic(e.Site)
 		}

@@ -108,9 +108,9 @@ func (h *Housekeeper) Run(ctx context.Context) {
 	deadlines := make(chan struct{})
 	go func() {
 		defer close(deadlines)
-		h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
+		h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now, h.round(h.takeBackUnconfirmed, h.giveUpSilent))
 	}()
-	h.cfg.Hub.Repeat(ctx, pause, h.cfg.Now,
+	h.cfg.Hub.Repeat(ctx, watch.All, pause, h.cfg.Now,
 		h.round(h.migrate, h.countStoredUse, h.archive, h.purge, h.removeUnreferenced, h.removeStray))
 	<-deadlines
 }

@@ -68,7 +68,7 @@ func (s *Service) Run(ctx context.Context) {
 		{delivery: newWebhooks(s), atOnce: 8, logger: s.cfg.Logger},
 	} {
 		running.Go(func() {
-			s.cfg.Hub.Repeat(ctx, time.Second, s.cfg.Now, func(ctx context.Context) (nextUs int64) {
+			s.cfg.Hub.Repeat(ctx, watch.All, time.Second, s.cfg.Now, func(ctx context.Context) (nextUs int64) {
 				s.sending.RLock()
 				defer s.sending.RUnlock()
 				now := s.cfg.Now()

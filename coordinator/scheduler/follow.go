@@ -33,10 +33,11 @@ func (c *Changes) Add(events []state.Event) {
 		return
 	}
 	for _, e := range events {
-		if e.Kind == state.JobEvent {
-			c.jobs[e.Job] = struct{}{}
-		} else {
+		switch {
+		case e.Kind != state.JobEvent:
 			c.others, c.stays = true, c.stays || e.Kind == state.StayEvent
+		case !e.IsNewDraft():
+			c.jobs[e.Job] = struct{}{}
 		}
 	}
 }

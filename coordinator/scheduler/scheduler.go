@@ -127,5 +127,5 @@ func (s *Scheduler) Run(ctx context.Context) {
 	var grants sync.WaitGroup
 	defer grants.Wait()
 	s.load()
-	s.cfg.Hub.Repeat(ctx, 0, s.cfg.Now, func(ctx context.Context) int64 { return s.round(ctx, &grants) })
+	s.cfg.Hub.Repeat(ctx, watch.Work, 0, s.cfg.Now, func(ctx context.Context) int64 { return s.round(ctx, &grants) })
 }

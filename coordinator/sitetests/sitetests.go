@@ -55,7 +55,7 @@ func New(cfg Config) *Tester { return &Tester{cfg} }
 
 // Run works until ctx ends.
 func (t *Tester) Run(ctx context.Context) {
-	t.cfg.Hub.Repeat(ctx, minPause, t.cfg.Now, func(ctx context.Context) int64 {
+	t.cfg.Hub.Repeat(ctx, watch.All, minPause, t.cfg.Now, func(ctx context.Context) int64 {
 		began := time.Now()
 		if err := t.round(ctx); err != nil && ctx.Err() == nil {
 			t.cfg.Logger.Warn("run the tests of codes", "error", err)

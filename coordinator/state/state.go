@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/state/badgerfiles"
+	"consort/shared/uws"
 )
 
 var (
@@ -77,6 +78,11 @@ type Event struct {
 	Chained    bool   // JobEvent: the job waits, or has waited, for other jobs
 
 	Attempt *Attempt // AttemptEvent; must not be changed or kept
+}
+
+// IsNewDraft reports whether the event is the creation of a job that neither runs nor waits for other jobs.
+func (e *Event) IsNewDraft() bool {
+	return e.Kind == JobEvent && e.Version == 1 && e.Phase == string(uws.Pending) && !e.Chained
 }
 
 // Config configures a Store.

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/coordinator/watch"
 )
 
 const (
@@ -42,7 +43,7 @@ type trouble struct{ since, retryAt time.Time }
 // Run gives rows their jobs and finishes changes of sweeps, until ctx ends. Only the leader runs it.
 func (s *Service) Run(ctx context.Context) {
 	f := &feeder{Service: s, idle: map[string]uint64{}}
-	s.cfg.Hub.Repeat(ctx, feedPause, time.Now, f.round)
+	s.cfg.Hub.Repeat(ctx, watch.Work, feedPause, time.Now, f.round)
 }
 
 // round returns when the next round is due without an event; 0 if it is not.

@@ -18,9 +18,10 @@ type Event struct {
 	Job   string // id of the job
 	Owner Topic  // Owner of the job; the zero topic if only its log grew
 	Site  string // name of the site
+	Draft bool   // the job is new, and does not run yet
 }
 
-// Topic selects the events of a subscription. Use Job, Owner, Site or All.
+// Topic selects the events of a subscription. Use Job, Owner, Site, Work or All.
 type Topic struct {
 	kind byte
 	key  string
@@ -28,6 +29,9 @@ type Topic struct {
 
 // All is the topic of every event.
 var All = Topic{kind: 'a'}
+
+// Work is the topic of every event that can let a job start: all except the creation of a draft.
+var Work = Topic{kind: 'w'}
 
 // Job is the topic of one job.
 func Job(id string) Topic { return Topic{'j', id} }
@@ -59,6 +63,9 @@ func (h *Hub) Publish(events []Event) {
 	defer h.mu.Unlock()
 	for _, e := range events {
 		h.wake(All)
+		if !e.Draft {
+			h.wake(Work)
+		}
 		if e.Job != "" {
 			h.wake(Job(e.Job))
 		}

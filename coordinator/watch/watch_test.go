@@ -35,6 +35,7 @@ func TestTopics(t *testing.T) {
 		{"another owner", Owner("bob"), false},
 		{"anonymous jobs", Owner(""), false},
 		{"all", All, true},
+		{"work", Work, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := New()
@@ -48,6 +49,17 @@ func TestTopics(t *testing.T) {
 				t.Error("three events were not merged into one signal")
 			}
 		})
+	}
+}
+
+func TestDraftsAreNoWork(t *testing.T) {
+	h := New()
+	all, work := h.Subscribe(All), h.Subscribe(Work)
+	defer all.Close()
+	defer work.Close()
+	h.Publish([]Event{{Job: "j1", Draft: true}})
+	if ofAll, ofWork := raised(all.C()), raised(work.C()); !ofAll || ofWork {
+		t.Errorf("a draft woke All: %t, Work: %t; want only All", ofAll, ofWork)
 	}
 }
 
