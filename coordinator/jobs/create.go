@@ -264,7 +264,8 @@ func (s *Service) check(
 		return nil, err
 	}
 	values, problems := d.Check(r.Parameters, requireAll)
-	resolved, deadLinks, err := s.resolveLinks(ctx, p, d, r.Parameters)
+	resolved := map[string][]string{}
+	deadLinks, err := s.resolveLinks(ctx, p, d, r.Parameters, resolved)
 	if err != nil {
 		return nil, err
 	}

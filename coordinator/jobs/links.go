@@ -39,16 +39,16 @@ type FormerLinks struct {
 func (s *Service) ResolveLinks(
 	ctx context.Context, p auth.Principal, d *definition.Definition, given map[string][]string,
 ) map[string][]string {
-	resolved, _, _ := s.resolveLinks(ctx, p, d, given)
+	resolved := make(map[string][]string, len(given))
+	maps.Copy(resolved, given)
+	_, _ = s.resolveLinks(ctx, p, d, given, resolved)
 	return resolved
 }
 
-// resolveLinks is ResolveLinks, and also returns the links that lead to no file.
+// resolveLinks adds the inputs of given to resolved, with ResolveLink applied. It returns the links that lead to no file.
 func (s *Service) resolveLinks(
-	ctx context.Context, p auth.Principal, d *definition.Definition, given map[string][]string,
-) (resolved map[string][]string, problems []definition.Problem, failure error) {
-	resolved = make(map[string][]string, len(given))
-	maps.Copy(resolved, given)
+	ctx context.Context, p auth.Principal, d *definition.Definition, given, resolved map[string][]string,
+) (problems []definition.Problem, failure error) {
 	for _, name := range givenInputs(d, given) {
 		in := d.Input(name)
 		resolved[name] = slices.Clone(given[name])
@@ -66,7 +66,7 @@ func (s *Service) resolveLinks(
 			}
 		}
 	}
-	return resolved, problems, failure
+	return problems, failure
 }
 
 // ResolveLink returns "consort:<job>/…" for a link to a result or input of this cluster, and any other text as it is.

@@ -44,6 +44,9 @@ const maxIgnored = 50
 
 // listIgnored returns the names of ignored fields as a text of limited length.
 func listIgnored(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	var shown []string
 	for _, name := range names[:min(len(names), maxIgnored)] {

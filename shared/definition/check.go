@@ -100,13 +100,16 @@ func (d *Definition) CheckStored(given map[string][]string, requireAll bool) (Va
 type valueCheck func(p *Parameter, s string) (string, error)
 
 func (d *Definition) checkValues(given map[string][]string, requireAll bool, check valueCheck) (Values, []Problem) {
-	byName, problems := d.groupByParameter(given)
-	var values Values
-	for _, p := range d.valueParameters() {
+	byName := map[string][]string{}
+	problems := d.groupByParameter(given, byName)
+	parameters := d.valueParameters()
+	values := Values{make([]Value, 0, len(parameters))}
+	for i := range parameters {
+		p := &parameters[i]
 		v, found := p.effective(byName[p.Name], check)
 		problems = append(problems, found...)
-		if v != nil {
-			values.list = append(values.list, *v)
+		if v.Values != nil {
+			values.list = append(values.list, v)
 		} else if p.Required && requireAll && len(found) == 0 {
 			problems = append(problems, Problem{Name: p.Name, Why: "must be given", Missing: true})
 		}
@@ -128,10 +131,8 @@ func (d *Definition) Effective(given func(name string) []string) Values {
 	return Values{list}
 }
 
-// groupByParameter returns the given values by the exact names of their parameters.
-func (d *Definition) groupByParameter(given map[string][]string) (map[string][]string, []Problem) {
-	byName := map[string][]string{}
-	var problems []Problem
+// groupByParameter adds the given values to byName, under the exact names of their parameters.
+func (d *Definition) groupByParameter(given, byName map[string][]string) (problems []Problem) {
 	for _, name := range sortedKeys(given) {
 		if p := d.Parameter(name); p != nil {
 			byName[p.Name] = append(byName[p.Name], given[name]...)
@@ -147,36 +148,34 @@ func (d *Definition) groupByParameter(given map[string][]string) (map[string][]s
 		available := append(parameterNames(d), inputNames(d)...)
 		problems = append(problems, Problem{Name: clip(name), Why: "unknown parameter; available: " + joinNames(available)})
 	}
-	return byName, problems
+	return problems
 }
 
-// effective returns the given values after checking them. If there are none, it returns the default, or nil.
-func (p *Parameter) effective(given []string, check valueCheck) (*Value, []Problem) {
-	given = slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "" && !p.emptyIsValue(check) })
+// effective returns the given values after checking them. If there are none, it returns the default, or no values. It
+// overwrites given.
+func (p *Parameter) effective(given []string, check valueCheck) (Value, []Problem) {
+	given = slices.DeleteFunc(given, func(s string) bool { return s == "" && !p.emptyIsValue(check) })
 	if len(given) == 0 {
-		if p.Default == nil {
-			return nil, nil
-		}
-		return &Value{Name: p.Name, Values: slices.Clone(p.Default), Default: true, Secret: p.Secret}, nil
+		return Value{Name: p.Name, Values: slices.Clone(p.Default), Default: true, Secret: p.Secret}, nil
 	}
 	if !p.Multiplicity.Allows(len(given)) {
-		return nil, []Problem{{Name: p.Name, Why: fmt.Sprintf("given %d times; allowed: %s", len(given), p.Multiplicity)}}
+		why := fmt.Sprintf("given %d times; allowed: %s", len(given), p.Multiplicity)
+		return Value{}, []Problem{{Name: p.Name, Why: why}}
 	}
 
-	v := Value{Name: p.Name, Secret: p.Secret}
 	var problems []Problem
-	for _, s := range given {
+	for i, s := range given {
 		stored, err := check(p, s)
 		if err != nil {
 			problems = append(problems, p.problem(s, err.Error()))
 		}
-		v.Values = append(v.Values, stored)
+		given[i] = stored
 	}
 
 	if len(problems) > 0 {
-		return nil, problems
+		return Value{}, problems
 	}
-	return &v, nil
+	return Value{Name: p.Name, Values: given, Secret: p.Secret}, nil
 }
 
 // emptyIsValue reports whether the parameter is text that may be empty.
@@ -207,10 +206,12 @@ func (d *Definition) findUnsafeValues(values Values) []Problem {
 		}
 	}
 
-	for _, o := range d.Outputs {
-		list, _ := values.Get(o.NameFrom)
-		if p := d.Parameter(o.NameFrom); p != nil && len(list) == 1 && !o.canHaveName(list[0]) {
-			problems = append(problems, p.problem(list[0], "must be a plain relative file name"))
+	for i := range d.Outputs {
+		o := &d.Outputs[i]
+		if list, _ := values.Get(o.NameFrom); len(list) == 1 {
+			if p := d.Parameter(o.NameFrom); p != nil && !o.canHaveName(list[0]) {
+				problems = append(problems, p.problem(list[0], "must be a plain relative file name"))
+			}
 		}
 	}
 	return problems

@@ -92,9 +92,12 @@ func (p *Parameter) looksLikeOption(v string) bool {
 func (d *Definition) Doubts(values Values) []Problem {
 	var all []Problem
 	for v := range values.All() {
+		if v.Default {
+			continue
+		}
 		p := d.ParameterOfValue(v.Name)
 		for _, text := range v.Values {
-			if err := p.doubt(text); err != nil && !v.Default && text != "" {
+			if err := p.doubt(text); err != nil && text != "" {
 				all = append(all, p.problem(text, fmt.Sprintf("%v; it is passed on unchanged", err)))
 				break
 			}

@@ -31,6 +31,15 @@ const (
 //	400  the body ends early, or its chunks are malformed
 //	415  the body is compressed. It is not decompressed, because files are stored and hashed as they were sent.
 func Body(c *fiber.Ctx, limit int64) (io.Reader, error) {
+	stream, err := bodyStream(c, limit)
+	if err != nil {
+		return nil, err
+	}
+	return newBodyReader(c, stream, limit), nil
+}
+
+// bodyStream returns the body, unless the header shows that it cannot be accepted.
+func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	ctx := c.Context()
 	if coding := c.Get(fiber.HeaderContentEncoding); coding != "" && !strings.EqualFold(coding, "identity") {
 		c.Set(fiber.HeaderAcceptEncoding, "identity")
@@ -42,11 +51,17 @@ func Body(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	if ctx.UserValue(TrialKey{}) != nil {
 		return nil, ErrContinue
 	}
-	stream := ctx.RequestBodyStream()
-	if stream == nil {
-		return http.NoBody, nil
+	if stream := ctx.RequestBodyStream(); stream != nil {
+		return stream, nil
 	}
-	return &bodyReader{stream: stream, setDeadline: ctx.SetReadDeadline, limit: limit, begun: time.Now()}, nil
+	return http.NoBody, nil
+}
+
+func newBodyReader(c *fiber.Ctx, stream io.Reader, limit int64) io.Reader {
+	if stream == http.NoBody {
+		return stream
+	}
+	return &bodyReader{stream: stream, setDeadline: c.Context().SetReadDeadline, limit: limit, begun: time.Now()}
 }
 
 type bodyReader struct {
@@ -100,13 +115,24 @@ func tooLarge(limit int64) error {
 	return httperror.TooLarge("the body of the request is too large; the limit is " + formatSize(limit))
 }
 
+// receivedBody is the size in bytes up to which fasthttp receives a body together with the header.
+const receivedBody = 8 << 10
+
 // ReadBody returns a body of at most limit bytes.
 func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
-	r, err := Body(c, limit)
+	stream, err := bodyStream(c, limit)
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(r)
+	n := c.Context().Request.Header.ContentLength()
+	if n <= 0 || n > receivedBody {
+		return io.ReadAll(newBodyReader(c, stream, limit))
+	}
+	data := make([]byte, n)
+	if _, err := io.ReadFull(stream, data); err != nil {
+		return nil, bodyError(err)
+	}
+	return data, nil
 }
 
 // JSON decodes a body of at most limit bytes into v. It ignores unknown fields, so that newer clients can use older

@@ -65,7 +65,7 @@ type Form struct {
 	Values map[string][]string
 	Files  []jobs.Upload // their Name is the input that the file is for
 
-	spelling map[string]string // lower case to key of Values
+	spelling map[string]string // upper case to key of Values
 	asSent   bool              // see Limits
 }
 
@@ -84,7 +84,7 @@ func (f *Form) fold(name string) string {
 	if f.asSent {
 		return name
 	}
-	return strings.ToLower(name)
+	return strings.ToUpper(name) // the names that handlers ask for need no copy
 }
 
 // Add adds a value.
@@ -128,6 +128,9 @@ func (f *Form) Take(name string) (value string, given bool, err error) {
 // The parameter UPLOAD gives an input (DALI 1.1, section 3.4.5): UPLOAD=input,param:part by a part of the form, and
 // UPLOAD=input,<URI> by an address.
 func ParseForm(c *fiber.Ctx, limits Limits, store Store) (*Form, error) {
+	if string(c.Context().Request.Header.ContentType()) == fiber.MIMEApplicationForm { // the usual case
+		return parseURLEncoded(c, limits)
+	}
 	header := strings.Clone(c.Get(fiber.HeaderContentType))
 	if header == "" {
 		if c.Context().Request.Header.ContentLength() <= 0 && !isChunked(c) {
