@@ -6,7 +6,7 @@ import (
 )
 
 // minThreads is how many threads run Go code at least, also on a machine with fewer cores.
-const minThreads = 6
+const minThreads = 4
 
 // SetThreads prepares the process for a coordinator, unless the environment has GOMAXPROCS.
 //
