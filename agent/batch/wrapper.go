@@ -173,6 +173,9 @@ var wrapperText string
 // wrapperEnd is the last line of a complete wrapper.
 const wrapperEnd = "# end of the wrapper\n"
 
+// usualWrapper is the size in bytes that most wrappers do not exceed.
+const usualWrapper = 20 << 10
+
 // WriteWrapper writes the script that runs a program to the folder dir, and returns its path. It replaces an earlier
 // script. Any POSIX shell can run it. The script creates the file started, and does nothing if that exists, so that a
 // code starts at most once. It forwards signals to the code, and writes its end to the file exit.
@@ -227,7 +230,9 @@ func (p Program) script(dir string) string {
 	epoch := strconv.FormatUint(p.Epoch, 10)
 	environment := quoteAll(append(p.environment(), JobVariable+"="+p.Job, EpochVariable+"="+epoch))
 
-	return strings.NewReplacer(
+	var text strings.Builder
+	text.Grow(usualWrapper)
+	_, _ = strings.NewReplacer( // a Builder returns no error
 		"@ID@", idText, "@DIR@", quote(dir), "@JOB@", quote(p.Job), "@EPOCH@", quote(epoch),
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
@@ -235,7 +240,8 @@ func (p Program) script(dir string) string {
 		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
-	).Replace(wrapperText)
+	).WriteString(&text, wrapperText)
+	return text.String()
 }
 
 //go:embed id.sh

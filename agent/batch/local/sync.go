@@ -2,6 +2,7 @@ package local
 
 import (
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,8 +32,50 @@ func syncFileSystem(dir string) string {
 		return ""
 	}
 	defer unix.Close(fd)
-	if unix.Syncfs(fd) != nil {
+	var info unix.Stat_t
+	if unix.Fstat(fd, &info) != nil {
+		return ""
+	}
+	shared, _ := syncsByDevice.LoadOrStore(info.Dev, new(sharedSync))
+	if shared.(*sharedSync).do(func() error { return unix.Syncfs(fd) }) != nil {
 		return "failed\n" // the kernel reports an error only once, so a second try would hide it
 	}
 	return "synced\n"
+}
+
+// syncsByDevice has a *sharedSync for each file system.
+var syncsByDevice sync.Map
+
+// sharedSync lets the jobs that end while a file system is synced share the next sync.
+type sharedSync struct {
+	mu         sync.Mutex
+	last, next *syncResult // last has begun, next waits for it; nil: there is none
+}
+
+type syncResult struct {
+	done chan struct{} // closed when err is set
+	err  error
+}
+
+// do returns the result of a sync that began after the call: of its own one, or of another caller's.
+func (s *sharedSync) do(own func() error) error {
+	s.mu.Lock()
+	if shared := s.next; shared != nil {
+		s.mu.Unlock()
+		<-shared.done
+		return shared.err
+	}
+	result, before := &syncResult{done: make(chan struct{})}, s.last
+	s.next = result
+	s.mu.Unlock()
+
+	if before != nil {
+		<-before.done
+	}
+	s.mu.Lock()
+	s.last, s.next = result, nil
+	s.mu.Unlock()
+	result.err = own()
+	close(result.done)
+	return result.err
 }
