@@ -9,6 +9,7 @@
 package journal
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -225,7 +226,7 @@ func (j *Journal) write(c change) error {
 		return err
 	}
 
-	line, err := json.Marshal(c)
+	line, err := j.encode(c)
 	if err != nil {
 		return fmt.Errorf("%w: job %s epoch %d: %w", ErrEntry, c.Job, c.Epoch, err)
 	}
@@ -241,6 +242,22 @@ func (j *Journal) write(c change) error {
 	j.apply(c, len(line))
 	j.compactIfLong()
 	return nil
+}
+
+// encode returns the line of a change. The lease is its largest part, so it is checked only when it is new.
+func (j *Journal) encode(c change) ([]byte, error) {
+	j.mu.Lock()
+	lease := j.entries[key{c.Job, c.Epoch}].Lease
+	j.mu.Unlock()
+	if len(lease) == 0 || !bytes.Equal(lease, c.Lease) || bytes.ContainsRune(lease, '\n') {
+		return json.Marshal(c)
+	}
+	c.Lease = nil
+	line, err := json.Marshal(c)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(line[:len(line)-1], []byte(`,"lease":`), lease, []byte("}")), nil
 }
 
 // compactIfLong compacts the log when it is much longer than its current entries. If that fails, for example on a

@@ -99,6 +99,24 @@ func TestReopen(t *testing.T) {
 	}
 }
 
+// TestRepeatedLease: a lease survives later changes of its entry, however the coordinators have written it.
+func TestRepeatedLease(t *testing.T) {
+	for _, lease := range []string{`{"a":"}"}`, `{ "a" : "}" }`, "{\n\"a\":\"}\"\r\n}"} {
+		dir := t.TempDir()
+		j, e := open(t, dir), entry(job1, 1, Leased)
+		e.Lease = json.RawMessage(lease)
+		err := j.Put(e)
+		e.Stage = Running
+		if err := errors.Join(err, j.Put(e), j.Close()); err != nil {
+			t.Fatalf("lease %q: %v", lease, err)
+		}
+		got, _ := open(t, dir).Get(job1, 1)
+		if got.Stage != Running || strings.ReplaceAll(string(got.Lease), " ", "") != `{"a":"}"}` {
+			t.Errorf("got the lease %q at stage %s, want %q at %s", got.Lease, got.Stage, lease, Running)
+		}
+	}
+}
+
 func TestEntriesAreCopies(t *testing.T) {
 	j := open(t, t.TempDir())
 	e := entry(job1, 1, Leased)
