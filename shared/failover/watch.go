@@ -14,6 +14,10 @@ const (
 	checkEvery = 10 * time.Second
 )
 
+// shortBody is the size in bytes up to which the body of a request is not watched. It is sent at once anyway, and
+// net/http sends it together with the header only if nothing wraps it.
+const shortBody = 4 << 10
+
 // ErrLeft ends a request that waits at a node that does not work, while another one does.
 var ErrLeft = errors.New("it does not answer, or has no contact with the other coordinators")
 
@@ -28,7 +32,7 @@ func (s *Servers) DoWatched(server string, req *http.Request) (*http.Response, e
 	stop := func() { cancel(nil); watcher.Wait() }
 
 	req = req.WithContext(ctx)
-	if req.Body != nil && req.Body != http.NoBody {
+	if req.Body != nil && req.Body != http.NoBody && (req.ContentLength <= 0 || req.ContentLength > shortBody) {
 		req.Body = &watchedBody{req.Body, idle, func() {}}
 	}
 	resp, err := s.http.Do(req)
