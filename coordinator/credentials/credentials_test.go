@@ -118,6 +118,58 @@ func TestExposedKeyStaysExposed(t *testing.T) {
 	}
 }
 
+// TestSiteLosesProtectionAfterTheLease: what counts is the protection at the time of the request for the credential.
+func TestSiteLosesProtectionAfterTheLease(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		w.add("archive", private, "paris")
+		a := w.TakeLeaseOf(w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN"))
+		announce := func(unprotected string) {
+			w.Site.ChangePoll = func(r *siteapi.PollRequest) { r.Unprotected = unprotected }
+			w.Site.Poll(0, 0, siteapi.AttemptInfo{Job: a.Job, Epoch: a.Epoch})
+		}
+
+		announce("read the site's key")
+		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "may not have") {
+			t.Errorf("a site that is unprotected got %+v, want a refusal", c)
+		}
+		announce("")
+		if c, _ := w.ask(a, "archive"); c.Secret != secret {
+			t.Errorf("a site that got no job while it was unprotected got %+v, want the token", c)
+		}
+
+		announce("read the site's key")
+		w.TakeLeaseOf(w.CreateAs(coordtest.Bob, "trial", "PHASE", "RUN"))
+		announce("")
+		if c, _ := w.ask(a, "archive"); c.Secret != "" || !strings.Contains(c.Problem, "may not have") {
+			t.Errorf("a site whose key is exposed got %+v, want a refusal", c)
+		}
+	})
+}
+
+// TestLeaseIsTakenBackWithItsCredential: the sites of a credential can change between a grant and its confirmation.
+func TestLeaseIsTakenBackWithItsCredential(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := world{coordtest.NewWorld(t, coordtest.InMemory)}
+		w.AddSite("nice")
+		w.add("archive", private, "paris")
+		job := w.CreateAs(coordtest.Alice, "trial", "data", private+"a.fits", "PHASE", "RUN")
+		granted := w.Site.Poll(1, 2).Leases
+		if len(granted) != 1 {
+			t.Fatalf("the site got %d leases, want 1", len(granted))
+		}
+
+		w.send(coordtest.Alice, 200, "PATCH", "archive", `{"sites":["nice"]}`)
+		if again := w.Site.Poll(0, 0).Leases; len(again) > 0 { // as if the first answer was lost
+			t.Errorf("a site that was taken off the list got %d leases, want none", len(again))
+		}
+		if kept := w.Site.Confirm(siteapi.AttemptRef{Job: granted[0].Job, Epoch: granted[0].Epoch}); len(kept) > 0 {
+			t.Errorf("the site keeps %v, want the lease taken back", kept)
+		}
+		w.WantPhase(job, "QUEUED")
+	})
+}
+
 func webToken(end time.Time) string {
 	part := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	return part(`{"alg":"RS256"}`) + "." + part(fmt.Sprintf(`{"exp":%d}`, end.Unix())) + "." + part("signature")
