@@ -121,3 +121,29 @@ func TestOldListOfStaysLosesNothing(t *testing.T) {
 		}
 	})
 }
+
+// TestUnlistedResultIsLostOnlyWhenConfirmed: the agent may have made its list before it stored the result.
+func TestUnlistedResultIsLostOnlyWhenConfirmed(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory, withStayingCode)
+		job := w.Run("keeper")
+		if status := claim(w, w.TakeLeaseOf(job), coordtest.MainOutput("42")); status != http.StatusOK {
+			t.Fatalf("commit: status %d, want 200", status)
+		}
+		compare := func(missing ...siteapi.StayRef) (check []siteapi.StayRef, state string) {
+			var answer siteapi.StaysResponse
+			if _, err := w.Site.Call(siteapi.StaysPath, siteapi.StaysRequest{Missing: missing}, &answer); err != nil {
+				t.Fatal(err)
+			}
+			return answer.Check, w.View(job).Results[0].Stay.State
+		}
+
+		ref := siteapi.StayRef{Job: coordtest.JobID(job), Epoch: 1, Output: "answer"}
+		if check, state := compare(); len(check) != 1 || check[0] != ref || state != "kept" {
+			t.Errorf("an unlisted result is %s, and the site is to check %v; want kept, and %v", state, check, ref)
+		}
+		if _, state := compare(ref); state != "lost" {
+			t.Errorf("a result that the site reports as missing is %s, want lost", state)
+		}
+	})
+}
