@@ -79,6 +79,7 @@ func withBusyMark(next fasthttp.RequestHandler) fasthttp.RequestHandler {
 			c.listener.mu.Lock()
 			c.listener.markBusy(c)
 			c.listener.mu.Unlock()
+			c.inRequest.Store(true)
 		}
 		next(ctx)
 	}
@@ -90,6 +91,7 @@ func markIdle(conn net.Conn, state fasthttp.ConnState) {
 	if !ok || state != fasthttp.StateIdle {
 		return
 	}
+	c.inRequest.Store(false)
 	c.drain.Store(false) // a connection stays open only after a whole request, so a stop has nothing to wait for
 	c.listener.mu.Lock()
 	defer c.listener.mu.Unlock()
@@ -117,6 +119,21 @@ type limitedConn struct {
 	listener    *limitListener
 	idleElement *list.Element // in listener.idle; nil while a request is answered
 	drain       atomic.Bool   // a request was refused, and a part of its body may be unread
+	inRequest   atomic.Bool   // the header of a request has arrived, and its answer is not sent yet
+}
+
+// Read fails if the client closes the connection before the end of a body. fasthttp would take that for the end.
+func (c *limitedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	switch {
+	case err != io.EOF:
+		return n, err
+	case n > 0: // with TLS; the next call returns the error again
+		return n, nil
+	case c.inRequest.Load():
+		return 0, io.ErrUnexpectedEOF
+	}
+	return 0, err
 }
 
 // Limits of what Close reads from a client whose request was refused.
