@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -84,7 +85,8 @@ func (f *Form) fold(name string) string {
 	if f.asSent {
 		return name
 	}
-	return strings.ToUpper(name) // the names that handlers ask for need no copy
+	// In upper case, the names that handlers ask for need no copy. The lower case comes first, for the Turkish İ.
+	return strings.Map(func(r rune) rune { return unicode.ToUpper(unicode.ToLower(r)) }, name)
 }
 
 // Add adds a value.

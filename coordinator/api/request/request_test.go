@@ -88,6 +88,15 @@ func TestFormKeepsOrderAndSpelling(t *testing.T) {
 	}
 }
 
+// TestTurkishCase: clients in a Turkish locale change the case of I in their own way.
+func TestTurkishCase(t *testing.T) {
+	for _, name := range []string{"RUNİD", "runıd"} {
+		if v, _, err := (Pairs{{name, "a"}}).Form().Take("RUNID"); v != "a" || err != nil {
+			t.Errorf("%s=a gives RUNID=%q, %v; want a", name, v, err)
+		}
+	}
+}
+
 // TestFormRoundTrip checks that any text is read correctly, from urlencoded and from multipart forms.
 func TestFormRoundTrip(t *testing.T) {
 	store := openStore(t)
