@@ -18,12 +18,22 @@ import (
 // machine is the state in the form that the replica needs.
 type machine struct{ *state.Store }
 
+var _ replica.EarlyResults = machine{}
+
 func (m machine) ApplyBatch(entries []replica.Entry) ([]any, error) {
+	return m.Store.ApplyBatch(stateEntries(entries))
+}
+
+func (m machine) ApplyAndShow(entries []replica.Entry, shown func([]any)) error {
+	return m.Store.ApplyAndShow(stateEntries(entries), shown)
+}
+
+func stateEntries(entries []replica.Entry) []state.Entry {
 	converted := make([]state.Entry, len(entries))
 	for i, e := range entries {
 		converted[i] = state.Entry(e)
 	}
-	return m.Store.ApplyBatch(converted)
+	return converted
 }
 
 func (m machine) Snapshot() (replica.Snapshot, error) { return m.Store.Snapshot() }

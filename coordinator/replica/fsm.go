@@ -64,7 +64,7 @@ func (f *fsm) apply(entries []Entry, places []int, results []any) error {
 		return nil
 	}
 	first, last := entries[0].Index, entries[len(entries)-1].Index
-	got, err := f.machine.ApplyBatch(entries)
+	got, err := f.applyToMachine(entries)
 	if err == nil && len(got) != len(entries) {
 		err = fmt.Errorf("the state machine returned %d results", len(got))
 	}
@@ -76,6 +76,20 @@ func (f *fsm) apply(entries []Entry, places []int, results []any) error {
 	}
 	f.setApplied(last)
 	return nil
+}
+
+// applyToMachine lets callers continue while the state is synced, if the machine allows that.
+func (f *fsm) applyToMachine(entries []Entry) (results []any, err error) {
+	early, ok := f.machine.(EarlyResults)
+	if !ok {
+		return f.machine.ApplyBatch(entries)
+	}
+	err = early.ApplyAndShow(entries, func(shown []any) {
+		results = shown
+		f.replica.applied.advance(entries[len(entries)-1].Index)
+		f.replica.endAppliedGroups(entries, shown)
+	})
+	return results, err
 }
 
 func (f *fsm) setApplied(index uint64) {

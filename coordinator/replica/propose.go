@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -119,13 +120,13 @@ func (p *proposal) take() bool { return !p.taken.Swap(true) }
 func (r *Replica) sendGroup(group []*proposal) {
 	r.appendToLog(group)
 	for _, p := range group {
-		p.err = ErrNotLeader
 		if p.future != nil {
-			p.outcome, p.err = outcomeOf(p.future)
+			_ = p.future.Error() // waits; outcomeOf reads it again
 		}
-		<-r.inFlight
 	}
-	close(group[0].done)
+	if r.open.take(group[0].data, func([]*proposal) bool { return true }) != nil {
+		r.endGroup(group, func(n int) (outcome, error) { return outcomeOf(group[n].future) })
+	}
 }
 
 // appendToLog sets the times of commands and passes them to Raft. Only one group does so at a time, so that the times
@@ -134,11 +135,14 @@ func (r *Replica) appendToLog(group []*proposal) {
 	r.appending <- struct{}{}
 	defer func() { <-r.appending }()
 	r.lastGroup = group[0].done
-	if r.cfg.Stamp != nil { // all before the first is sent, so that Raft writes them together
-		for _, p := range group {
+	for _, p := range group { // all before the first is sent, so that Raft writes them together
+		if r.cfg.Stamp != nil {
 			p.data = r.cfg.Stamp(p.data, p.leadership.clock.now())
+		} else {
+			p.data = bytes.Clone(p.data)
 		}
 	}
+	r.open.add(group)
 	for _, p := range group {
 		if r.stillLeads(p.leadership) && p.take() {
 			p.future = r.raft.ApplyLog(raft.Log{Data: p.data}, 0) // callers have their own time limits
@@ -147,6 +151,9 @@ func (r *Replica) appendToLog(group []*proposal) {
 }
 
 func outcomeOf(future raft.ApplyFuture) (outcome, error) {
+	if future == nil {
+		return outcome{}, ErrNotLeader
+	}
 	if err := classifyRaftError(future.Error()); err != nil {
 		return outcome{}, err
 	}

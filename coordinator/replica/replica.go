@@ -86,8 +86,8 @@ type Config struct {
 	LeaderStarted func(term uint64, now time.Time) []byte
 	// LastTime returns the latest time in the state, zero if there is none.
 	LastTime func() time.Time
-	// Stamp returns the command with its time set. The leader calls it for each command, in the order of the log, with
-	// strictly increasing times. Nil: commands have no time.
+	// Stamp returns a copy of the command with its time set. The leader calls it for each command, in the order of the
+	// log, with strictly increasing times. Nil: commands have no time.
 	Stamp func(data []byte, now time.Time) []byte
 	// EncodeResult and DecodeResult convert results of ApplyBatch that the leader returns to another node.
 	EncodeResult func(any) ([]byte, error)
@@ -174,6 +174,7 @@ type Replica struct {
 	lastGroup   chan struct{} // guarded by appending: closed when the commands in the log have their results
 	inFlight    chan struct{} // semaphore: commands that were proposed and have no result yet
 	groups      groupCommit
+	open        openGroups
 	limits      timeLimit                // of commands
 	raftCalls   chan struct{}            // semaphore: other calls of Raft, which may continue when their callers have given up
 	sharedReads sharedCall               // of ReadIndex on this node

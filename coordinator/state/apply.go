@@ -21,18 +21,31 @@ const MinClockJump = 24 * time.Hour
 //
 // After an error this node must stop: it cannot read an entry (command.ErrUnknown), or the disk fails. Nothing of that
 // entry is stored, and no later entry can be applied.
-func (s *Store) ApplyBatch(entries []Entry) ([]any, error) {
+func (s *Store) ApplyBatch(entries []Entry) (results []any, err error) {
+	if err := s.ApplyAndShow(entries, func(shown []any) { results = shown }); err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// ApplyAndShow is ApplyBatch. It passes the results to shown when queries see them, and returns when they are on disk.
+// shown must not block.
+func (s *Store) ApplyAndShow(entries []Entry, shown func(results []any)) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	if err := s.checkWritable(); err != nil {
-		return nil, err
+		return err
 	}
 	results, err := s.applyBatch(entries)
+	if err == nil {
+		shown(results)
+		err = s.current.syncWrites()
+	}
 	if err != nil {
 		s.halted = fmt.Errorf("apply: %w", err)
-		return nil, s.halted
+		return s.halted
 	}
-	return results, nil
+	return nil
 }
 
 func (s *Store) applyBatch(entries []Entry) ([]any, error) {

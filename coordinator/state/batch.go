@@ -63,6 +63,9 @@ func (b *batch) split() error {
 	if err := b.commit(); err != nil {
 		return err
 	}
+	if err := b.store.current.syncWrites(); err != nil {
+		return err
+	}
 	b.txn = b.store.current.NewTransaction(true)
 	return nil
 }
@@ -80,6 +83,7 @@ func (b *batch) showMarked() error {
 }
 
 // commit writes the applied index and the data in one transaction, updates the job index, and publishes the events.
+// The caller must sync before anything else is written.
 func (b *batch) commit() error {
 	if !b.dirty {
 		return nil

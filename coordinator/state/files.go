@@ -32,6 +32,27 @@ type database struct {
 	sinceErase *sync.WaitGroup // the readers that began after the last Erase; guarded by Store.applying
 	gaps       scan.Tracker
 	check      *tableCheck
+	isDurable  bool // writes are synced
+}
+
+// Update writes a transaction, and syncs it.
+func (db *database) Update(write func(*badger.Txn) error) error {
+	if err := db.DB.Update(write); err != nil {
+		return err
+	}
+	return db.syncWrites()
+}
+
+// syncWrites must follow each transaction before the next one is written. Otherwise a power cut may lose a transaction
+// but not the later ones.
+func (db *database) syncWrites() error {
+	if !db.isDurable {
+		return nil
+	}
+	if err := db.Sync(); err != nil {
+		return fmt.Errorf("sync the state: %w", err)
+	}
+	return nil
 }
 
 // Close waits for the check of the files, and closes the database.
@@ -172,9 +193,9 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
-	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}, syncWrites))
+	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}))
 	if err == nil {
-		return &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup)}, nil
+		return &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup), isDurable: syncWrites}, nil
 	}
 
 	<-check.done
@@ -187,11 +208,10 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	return nil, fmt.Errorf("%w: Badger cannot open %s: %w", ErrCorrupt, name, err)
 }
 
-// badgerOptions limits memory and makes writes durable: without SyncWrites a power cut may lose a transaction but not
-// the later ones. All values are smaller than the threshold of 1 MiB, so the value log stays empty.
-func badgerOptions(dir string, logger badger.Logger, sync bool) badger.Options {
+// badgerOptions limits memory. All values are smaller than the threshold of 1 MiB, so the value log stays empty.
+func badgerOptions(dir string, logger badger.Logger) badger.Options {
 	return badger.DefaultOptions(dir).
-		WithSyncWrites(sync).
+		WithSyncWrites(false).      // see database.syncWrites
 		WithDetectConflicts(false). // one writer only
 		WithMemTableSize(16 << 20).
 		WithNumMemtables(3).

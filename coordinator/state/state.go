@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/proto"
 
 	"consort/coordinator/state/badgerfiles"
@@ -264,12 +265,7 @@ func (s *Store) StoreConfiguration(index uint64, configuration []byte) error {
 		return nil
 	}
 	record := &RaftConfiguration{Index: index, Configuration: configuration}
-	txn := s.current.NewTransaction(true)
-	defer txn.Discard()
-	if err := txn.Set(keyRaft(), encodeRecord(record)); err != nil {
-		return fmt.Errorf("store raft configuration: %w", err)
-	}
-	if err := txn.Commit(); err != nil {
+	if err := s.current.Update(func(txn *badger.Txn) error { return txn.Set(keyRaft(), encodeRecord(record)) }); err != nil {
 		return fmt.Errorf("store raft configuration: %w", err)
 	}
 	s.showCommitted(s.current, []string{string(keyRaft())}, func() { s.raft = proto.CloneOf(record) })

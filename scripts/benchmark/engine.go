@@ -31,12 +31,22 @@ type engine struct {
 // machineOf adapts a state.Store to the interface that the replica needs.
 type machineOf struct{ *state.Store }
 
+var _ replica.EarlyResults = machineOf{}
+
 func (m machineOf) ApplyBatch(entries []replica.Entry) ([]any, error) {
-	own := make([]state.Entry, len(entries))
+	return m.Store.ApplyBatch(stateEntries(entries))
+}
+
+func (m machineOf) ApplyAndShow(entries []replica.Entry, shown func([]any)) error {
+	return m.Store.ApplyAndShow(stateEntries(entries), shown)
+}
+
+func stateEntries(entries []replica.Entry) []state.Entry {
+	converted := make([]state.Entry, len(entries))
 	for i, e := range entries {
-		own[i] = state.Entry(e)
+		converted[i] = state.Entry(e)
 	}
-	return m.Store.ApplyBatch(own)
+	return converted
 }
 
 func (m machineOf) Snapshot() (replica.Snapshot, error) { return m.Store.Snapshot() }
