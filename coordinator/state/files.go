@@ -32,7 +32,7 @@ type database struct {
 	sinceErase *sync.WaitGroup // the readers that began after the last Erase; guarded by Store.applying
 	gaps       scan.Tracker
 	check      *tableCheck
-	isDurable  bool // writes are synced
+	sync       func() error // nil: writes are not synced
 }
 
 // Update writes a transaction, and syncs it.
@@ -46,10 +46,10 @@ func (db *database) Update(write func(*badger.Txn) error) error {
 // syncWrites must follow each transaction before the next one is written. Otherwise a power cut may lose a transaction
 // but not the later ones.
 func (db *database) syncWrites() error {
-	if !db.isDurable {
+	if db.sync == nil {
 		return nil
 	}
-	if err := db.Sync(); err != nil {
+	if err := db.sync(); err != nil {
 		return fmt.Errorf("sync the state: %w", err)
 	}
 	return nil
@@ -195,7 +195,11 @@ func openDatabase(cfg Config, name string, syncWrites bool) (*database, error) {
 	}
 	db, err := badger.Open(badgerOptions(path, badgerLogger{cfg.Logger, check}))
 	if err == nil {
-		return &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup), isDurable: syncWrites}, nil
+		opened := &database{DB: db, name: name, check: check, sinceErase: new(sync.WaitGroup)}
+		if syncWrites {
+			opened.sync = db.Sync
+		}
+		return opened, nil
 	}
 
 	<-check.done
