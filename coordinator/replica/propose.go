@@ -116,7 +116,8 @@ type proposal struct {
 // take returns true only once: for the group that appends the command to the log, or for the caller who gives up.
 func (p *proposal) take() bool { return !p.taken.Swap(true) }
 
-// sendGroup appends commands to the log, and waits for their results. That cannot be interrupted.
+// sendGroup appends commands to the log, and waits until Raft has finished them. That cannot be interrupted. It gives
+// them their results, unless endAppliedGroups has done so.
 func (r *Replica) sendGroup(group []*proposal) {
 	r.appendToLog(group)
 	for _, p := range group {

@@ -18,14 +18,15 @@ type openGroups struct {
 	groups [][]*proposal
 }
 
-// add notes a group before Raft gets it. No two of all commands may share their data.
+// add notes a group before Raft gets it. Each command must have its data in memory of its own; see isSameCommand.
 func (o *openGroups) add(group []*proposal) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.groups = append(o.groups, group)
 }
 
-// take removes and returns the group that begins with a command, or nil. Only who has taken a group ends it.
+// take removes and returns the group that begins with a command, if accept agrees; otherwise nil. The caller must end
+// the group, so each one is ended once.
 func (o *openGroups) take(first []byte, accept func([]*proposal) bool) []*proposal {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -19,8 +19,8 @@ const MinClockJump = 24 * time.Hour
 // ApplyBatch applies committed entries in order. It returns a *command.Result for each, or nil for an entry that was
 // applied before. A refused command is a result too, not an error.
 //
-// After an error this node must stop: it cannot read an entry (command.ErrUnknown), or the disk fails. Nothing of that
-// entry is stored, and no later entry can be applied.
+// After an error this node must stop: it cannot read an entry (command.ErrUnknown), or the disk fails. An entry is
+// stored whole or not at all, and no later entry can be applied.
 func (s *Store) ApplyBatch(entries []Entry) (results []any, err error) {
 	if err := s.ApplyAndShow(entries, func(shown []any) { results = shown }); err != nil {
 		return nil, err
