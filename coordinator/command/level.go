@@ -34,8 +34,10 @@ const (
 	LevelData = 10
 	// LevelLongJobs adds checkpoints, and more memory for a job that was killed for it.
 	LevelLongJobs = 11
+	// LevelThirdRelease adds all that came after the second release; docs/reference/feature-levels.md has the list.
+	LevelThirdRelease = 12
 
-	newestLevel = LevelLongJobs
+	newestLevel = LevelThirdRelease
 )
 
 // NeededLevel returns the level from which a command may be in the log.

@@ -137,6 +137,9 @@ func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definit
 	if d.Level() >= definition.LevelCheckpoints {
 		needed = max(needed, command.LevelLongJobs)
 	}
+	if d.Level() >= definition.LevelThirdRelease {
+		needed = max(needed, command.LevelThirdRelease)
+	}
 	if needed <= s.state.Level() {
 		return nil
 	}

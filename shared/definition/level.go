@@ -27,9 +27,11 @@ const (
 	LevelData = 8
 	// LevelCheckpoints adds the keys for checkpoints, and for more memory after a kill.
 	LevelCheckpoints = 9
+	// LevelThirdRelease adds all that came after the second release.
+	LevelThirdRelease = 10
 
 	// KnownLevel is the level of this program.
-	KnownLevel = LevelCheckpoints
+	KnownLevel = LevelThirdRelease
 )
 
 // Level returns the lowest level of a program that runs the definition correctly.
