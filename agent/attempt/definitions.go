@@ -32,6 +32,8 @@ const maxKeptDefinitions = 32
 type Definitions struct {
 	mu   sync.Mutex
 	kept map[string]*definition.Bundle // by digest
+
+	signs signs
 }
 
 // get returns the definition of a lease. It computes the digest from the files, so that no other code can run under

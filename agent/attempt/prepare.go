@@ -187,13 +187,18 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		return nil, err
 	}
 
+	ownBatchJob, err := a.needsOwnBatchJob(bundle, values, &permission)
+	if err != nil {
+		return nil, err
+	}
+
 	staged, readOnly := now(), a.readOnlyFolders(in.dataFolders, &permission)
 	return func(d *entryData) {
 		d.MayRun = true
 		d.Argv, d.Rule, d.MaxOutput = argv, permission.Rule, permission.MaxOutput
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
-		d.OwnBatchJob = bundle.Definition.Run.Launcher != "" || a.isNearDowntime()
+		d.OwnBatchJob = ownBatchJob
 		d.Facts.Staged = staged
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings

@@ -119,6 +119,22 @@ func TestArraysHaveEqualJobs(t *testing.T) {
 	})
 }
 
+type arraysWithOneID struct{ slowArrays }
+
+func (arraysWithOneID) ArraysShareID() {}
+
+func TestArraysOfCodesThatUseTheID(t *testing.T) {
+	usesID := func(s *Spec) { s.OwnBatchJob = true }
+	simulateArrays(t, func(w *arraySite) {
+		w.submitBurst(w.prepare(3, usesID), nil)
+		w.wantSubmits(0, 3)
+
+		w.arraySystem = arraysWithOneID{slowArrays{w.system, w}}
+		w.submitBurst(slices.Concat(w.prepare(4, usesID), w.prepare(2)), nil)
+		w.wantSubmits(4, 3, 2)
+	})
+}
+
 func TestArrayWaitsForPreparation(t *testing.T) {
 	for lasts, arrays := range map[time.Duration][]int{3 * time.Second: {5}, time.Minute: {2, 3}} {
 		simulateArrays(t, func(w *arraySite) {

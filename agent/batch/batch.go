@@ -61,7 +61,8 @@ type Spec struct {
 	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get
 	// the signals of the batch system, and its wall time begins with it.
 	HasCheckpoint bool `json:",omitempty"`
-	// OwnBatchJob forbids packing, for example for an MPI launcher, which uses its batch job as a whole.
+	// OwnBatchJob forbids packing, and an array of an IDSharer. The code takes its batch job for its own, as an MPI
+	// launcher does, or a script that names its scratch folder after the id.
 	OwnBatchJob bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
@@ -295,4 +296,10 @@ type ArraySubmitter interface {
 	// member. Dir is a folder of the array. Wrapper is a script there, which runs the wrapper of the member that
 	// IndexVariable selects. Job and Epoch are those of the first member.
 	SubmitArray(ctx context.Context, spec Spec, size int) (ids []string, err error)
+}
+
+// IDSharer is implemented by an ArraySubmitter that gives the codes of all members of an array the same job id.
+type IDSharer interface {
+	// ArraysShareID only marks the type.
+	ArraysShareID()
 }

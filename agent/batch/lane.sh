@@ -74,10 +74,12 @@ exec_in_lane() {
 	for variable in SLURM_CPUS_PER_TASK SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE SRUN_CPUS_PER_TASK NSLOTS NCPUS; do
 		eval "[ -z \"\${$variable:-}\" ] || $variable=$cores"
 	done
+	unset SLURM_TRES_PER_TASK # srun fails if it contradicts SLURM_CPUS_PER_TASK
 	[ -z "${SLURM_MEM_PER_NODE:-}" ] || [ "$memory" = 0 ] || SLURM_MEM_PER_NODE=$((memory / 1048576))
 	if [ "$gpus" != 0 ]; then
 		export CUDA_VISIBLE_DEVICES="${CUDA_VISIBLE_DEVICES:-$(seq -s , 0 $((gpus * lanes - 1)))}"
-		for variable in CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK; do
+		[ -z "${SLURM_GPUS_ON_NODE:-}" ] || SLURM_GPUS_ON_NODE=$gpus
+		for variable in CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK SLURM_JOB_GPUS; do
 			eval "devices=\${$variable:-}"
 			[ -z "$devices" ] || export "$variable=$(lane_share "$gpus" $(echo "$devices" | tr , ' '))"
 		done

@@ -46,6 +46,7 @@ func TestRunLimit(t *testing.T) {
 func TestVariables(t *testing.T) {
 	strange := "a 'b' \"c\" $HOME `x`\nSLURM_FAKE=1 \\"
 	for name, value := range map[string]string{
+		"SLURM_JOB_NAME": "consort-array-1", "SLURM_SUBMIT_DIR": "/",
 		"SLURM_JOB_ID": "17", "SLURM_NOTE": strange, "SLURM_EXPORT_ENV": "NONE", "PMI_RANK": "3", "SECRET": "x", "BASH_FUNC_f%%": "() { :; }",
 	} {
 		t.Setenv(name, value)
@@ -70,6 +71,7 @@ func TestVariables(t *testing.T) {
 		want := []string{
 			dumper + "=1", EpochVariable + "=7", JobVariable + "=j1", "PATH=/usr/bin:/bin",
 			"PMI_RANK=3", "SLURM_JOB_ID=17", "SLURM_NOTE=" + strange,
+			"SLURM_JOB_NAME=consort-j1-7", "SLURM_SUBMIT_DIR=" + a.WorkDir,
 		}
 		slices.Sort(want)
 		if !slices.Equal(got, want) {

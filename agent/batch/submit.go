@@ -48,7 +48,8 @@ func (j *Job) Submit(ctx context.Context, waiting func(reason string)) error {
 	}
 
 	s := &submission{job: j, result: make(chan Result, 1), kind: j.spec.kind(), arrived: time.Now()}
-	s.alone = t.arraySystem == nil || !canShare
+	_, sharesID := t.arraySystem.(IDSharer)
+	s.alone = t.arraySystem == nil || !canShare || sharesID && j.spec.OwnBatchJob
 	t.mu.Lock()
 	j.ref.Submitted = s.arrived
 	t.bursts.arrive(s, t.submits)

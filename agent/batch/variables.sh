@@ -1,8 +1,17 @@
-# The code gets those variables of the batch system that describe what the job has.
+# The code gets those variables of the batch system that describe what the job has. Scripts take the name, the folder
+# and the process of the batch job for their own, so these describe the attempt, also in an array or a runner.
 for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^[A-Za-z_][A-Za-z0-9_]*$/) print name }'); do
 	case $name in
 	@HIDDEN@) ;;
-	@VISIBLE@) eval "set -- \"\$@\" \"$name=\$$name\"" ;;
+	@VISIBLE@)
+		case $name in
+		SLURM_JOB_NAME | PBS_JOBNAME | OAR_JOB_NAME) value=consort-$job-$epoch ;;
+		SLURM_SUBMIT_DIR | OAR_WORKDIR | OAR_O_WORKDIR | OAR_WORKING_DIRECTORY) value=$workdir ;;
+		SLURM_TASK_PID) value=$$ ;;
+		*) eval "value=\$$name" ;;
+		esac
+		set -- "$@" "$name=$value"
+		;;
 	esac
 done
 

@@ -15,12 +15,24 @@ func (w *slurmWorld) testPacking(t *testing.T) {
 	together(t, map[string]func(*testing.T){
 		"killed agent":                 func(t *testing.T) { w.testPackAdopted(t, "state") },
 		"killed agent without journal": func(t *testing.T) { w.testPackAdopted(t, "other-state") },
+		"own batch job":                w.testOwnBatchJob,
 		"no contact":                   w.testPackWithoutContact,
 	})
 }
 
 func (s *slurmSite) enablePacking() {
 	s.changeConfig(`(?m)^system = .*$`, "system = 'slurm'\npack = true")
+}
+
+// testOwnBatchJob: only one batch job runs at a time, so packed jobs would find the folder of an earlier job.
+func (w *slurmWorld) testOwnBatchJob(t *testing.T) {
+	script := "mkdir '" + t.TempDir() + "'/$SLURM_JOB_ID || exit 9\n" + agenttest.Hello
+	s, jobs := w.newBurst(t, 3, script, `options = ["--dependency=singleton"]`)
+	s.enablePacking()
+	s.start("")
+	for _, j := range jobs {
+		j.check("COMPLETED", "", 1)
+	}
 }
 
 func (w *slurmWorld) testPackAdopted(t *testing.T, state string) {

@@ -201,8 +201,12 @@ type Run struct {
 	Environment map[string]string `toml:"environment" json:"environment,omitempty"`
 	Stdin       string            `toml:"stdin" json:"stdin,omitempty"`       // "{input.NAME}"
 	Launcher    string            `toml:"launcher" json:"launcher,omitempty"` // "" or "mpi"
+	Pack        *bool             `toml:"pack" json:"pack,omitempty"`         // see MayPack
 	Exit        Exit              `toml:"exit" json:"exit"`
 }
+
+// MayPack reports whether the author lets jobs of the code share a batch job.
+func (r Run) MayPack() bool { return r.Pack == nil || *r.Pack }
 
 // Exit assigns exit codes to classes of failure. Codes that are in no list are ClassDefinition.
 type Exit struct {

@@ -36,6 +36,9 @@ const (
 
 // Level returns the lowest level of a program that runs the definition correctly.
 func (d *Definition) Level() int {
+	if d.Run.Pack != nil {
+		return LevelThirdRelease
+	}
 	if d.Checkpoint != nil || d.Retry.MoreMemory != nil {
 		return LevelCheckpoints
 	}

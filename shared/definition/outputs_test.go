@@ -93,6 +93,10 @@ func TestLevels(t *testing.T) {
 		t.Errorf("retry.more_memory: got level %d, want %d", got, LevelCheckpoints)
 	}
 
+	if got := withOutputs(t, "1", one+"run.pack = false").Level(); got != LevelThirdRelease {
+		t.Errorf("run.pack: got level %d, want %d", got, LevelThirdRelease)
+	}
+
 	keys := 0
 	for _, table := range []any{
 		Definition{}, Licence{}, Person{}, ConfigFile{}, Software{}, Retry{}, Parameter{}, Input{}, Run{}, Exit{}, Output{},
@@ -104,7 +108,7 @@ func TestLevels(t *testing.T) {
 			}
 		}
 	}
-	if want := 101; keys != want {
+	if want := 102; keys != want {
 		t.Errorf("definitions have %d keys, want %d: let Definition.Level know the new ones, and count them here", keys, want)
 	}
 }

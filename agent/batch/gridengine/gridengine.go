@@ -33,7 +33,10 @@ type System struct {
 	parallel string
 }
 
-var _ batch.ArraySubmitter = (*System)(nil)
+var (
+	_ batch.ArraySubmitter = (*System)(nil)
+	_ batch.IDSharer       = (*System)(nil)
+)
 
 // New returns a System. It does not contact Grid Engine; see Check. parallel is the name of the parallel environment
 // for jobs with several cores; empty: smp.

@@ -27,6 +27,9 @@ func (s *System) Submit(ctx context.Context, specs []batch.Spec) []batch.Result 
 // IndexVariable returns the variable that has the index of a member.
 func (*System) IndexVariable() string { return "SGE_TASK_ID" }
 
+// ArraysShareID implements batch.IDSharer: JOB_ID is the id of the whole array.
+func (*System) ArraysShareID() {}
+
 // SubmitArray submits an array job.
 func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]string, error) {
 	number, err := s.submit(ctx, spec, s.newSettings(ctx), "$JOB_ID.$SGE_TASK_ID", "-t", fmt.Sprintf("1-%d", size))

@@ -1,0 +1,108 @@
+package attempt
+
+import (
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"consort/agent/attempt/sharing"
+	"consort/shared/definition"
+)
+
+// Inputs can be scripts or configuration files too. Large inputs, and long lists of them, are data.
+const (
+	maxSearchedInput  = 1 << 20 // bytes
+	maxSearchedInputs = 20      // of one role
+)
+
+// needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
+func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvContext, site *Permission) (bool, error) {
+	if run := b.Definition.Run; run.Launcher != "" || !run.MayPack() || a.isNearDowntime() {
+		return true, nil
+	}
+	if a.rt.IsLocal {
+		return false, nil
+	}
+
+	sign, err := a.rt.Definitions.signs.of(b)
+	if err != nil {
+		return false, err
+	}
+	if sign == "" {
+		sign = a.signInRequest(given, site)
+	}
+	if sign != "" {
+		a.logger.Info("the job cannot share a batch job", "found", sign)
+	}
+	return sign != "", nil
+}
+
+// signInRequest searches what the code gets in addition to its own files.
+func (a *Attempt) signInRequest(given definition.ArgvContext, site *Permission) string {
+	texts := slices.Collect(maps.Values(site.Variables))
+	for _, p := range a.lease.Parameters {
+		texts = append(texts, p.Values...)
+	}
+	for _, text := range texts {
+		if sign := sharing.Sign([]byte(text)); sign != "" {
+			return sign
+		}
+	}
+
+	for _, paths := range given.Inputs {
+		for _, path := range paths[:min(len(paths), maxSearchedInputs)] {
+			if sign := sharing.Sign(a.dir.readSmallInput(path)); sign != "" {
+				return sign
+			}
+		}
+	}
+	return ""
+}
+
+// readSmallInput returns nothing for a large file, a folder, or a link to a data folder.
+func (dir folder) readSmallInput(path string) []byte {
+	f, size, err := dir.open(filepath.Join(dir.work(), path))
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	if size > maxSearchedInput {
+		return nil
+	}
+	data, _ := io.ReadAll(io.LimitReader(f, size)) // the code meets the same error
+	return data
+}
+
+// signs remembers what package sharing has found in the files of definitions. The zero value is ready.
+type signs struct {
+	mu       sync.Mutex // is held during a search, so that equal jobs wait for its result
+	byDigest map[string]string
+}
+
+// maxKeptSigns is how many definitions are remembered.
+const maxKeptSigns = 1000
+
+func (s *signs) of(b *definition.Bundle) (sign string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if sign, found := s.byDigest[b.Digest]; found {
+		return sign, nil
+	}
+
+	for _, f := range b.Files {
+		data, err := f.Bytes()
+		if err != nil {
+			return "", err
+		}
+		if sign = sharing.SignInProgram(data); sign != "" {
+			break
+		}
+	}
+	if s.byDigest == nil || len(s.byDigest) >= maxKeptSigns {
+		s.byDigest = map[string]string{}
+	}
+	s.byDigest[b.Digest] = sign
+	return sign, nil
+}
