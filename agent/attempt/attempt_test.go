@@ -283,7 +283,7 @@ func TestSafeName(t *testing.T) {
 		"": "file", "a.fits": "a.fits", "../../etc/passwd": ".._.._etc_passwd", "a b\n": "a_b_", "é": "_",
 		strings.Repeat("x", 200) + ".fits": strings.Repeat("x", 95) + ".fits",
 	} {
-		if got := safeName(name); got != want {
+		if got := (&definition.Input{File: "in/"}).NumberedPath(name, 7); got != "in/007-"+want {
 			t.Errorf("%q: got %q, want %q", name, got, want)
 		}
 	}

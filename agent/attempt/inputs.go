@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -68,7 +66,7 @@ func (a *Attempt) placeInputs(
 		}
 		at := arrivalPath(i)
 		if bundle.Definition.Format < 2 {
-			at = inputPath(def, in, i)
+			at = def.NumberedPath(in.FileName, i)
 			placed.paths[def.Name] = append(placed.paths[def.Name], at)
 		}
 		all = append(all, &input{
@@ -189,31 +187,4 @@ func placeFailure(ctx context.Context, in *input, err error) error {
 		return failf(definition.ClassSiteTransient, "%v", err)
 	}
 	return preparationFailure(err)
-}
-
-// inputPath returns the path of an input in the working directory, in format 1. A directory for several inputs keeps
-// the users' file names, made safe and with a number in front.
-func inputPath(def *definition.Input, in siteapi.Input, number int) string {
-	if !strings.HasSuffix(def.File, "/") {
-		return def.File
-	}
-	return path.Join(def.File, fmt.Sprintf("%03d-%s", number, safeName(in.FileName)))
-}
-
-// safeName replaces everything except letters, digits, dots, hyphens and underscores, and keeps the last 100
-// characters.
-func safeName(name string) string {
-	keep := func(r rune) rune {
-		if r < 0x80 && (r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' ||
-			strings.ContainsRune("._-", r)) {
-			return r
-		}
-		return '_'
-	}
-	name = strings.Map(keep, name)
-	name = name[max(0, len(name)-100):]
-	if name == "" {
-		return "file"
-	}
-	return name
 }

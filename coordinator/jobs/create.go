@@ -128,7 +128,7 @@ func (s *Service) Create(ctx context.Context, p auth.Principal, r CreateRequest)
 	if err != nil {
 		return nil, err
 	}
-	made.Doubts = doubts
+	made.Doubts = append(doubts, made.Doubts...)
 	return made, nil
 }
 
@@ -221,7 +221,7 @@ func (s *Service) propose(
 		Retracted:  s.retracted(body.Id, body.Inputs),
 	}
 	if body.Run { // a draft can still change
-		created.Earlier = s.findEarlier(p, body)
+		created.Earlier = s.findEarlier(p, body, maxEarlierRead)
 	}
 	return created, nil
 }

@@ -19,7 +19,7 @@ func (s *Service) Prepare(ctx context.Context, p auth.Principal, r CreateRequest
 	}
 	body.Id = ids.NewJob(s.cfg.WallClock())
 	if r.Reuse {
-		body.ReuseOf = s.findEarlier(p, body).GetId()
+		body.ReuseOf = s.findEarlier(p, body, maxComputedRead).GetId()
 	}
 	return body, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -24,7 +25,7 @@ const (
 	maxEarlierRead = 20
 )
 
-// ComputedLike returns other completed jobs with the same definition, inputs and parameters as a job, the newest
+// ComputedLike returns other completed jobs that are the same job as one with an id, the newest
 // first. It leaves out jobs that p may not read, and those whose files are deleted or retracted. A job with a secret,
 // or with an input whose content is unknown or hidden from p, has no such jobs.
 func (s *Service) ComputedLike(ctx context.Context, p auth.Principal, id string) ([]*state.Job, error) {
@@ -84,12 +85,12 @@ func (s *Service) computed(
 	return found, err
 }
 
-// findEarlier returns a job that computed the same as a new job, nil if none is found. It reads the state of this node
-// without waiting for the newest changes.
-func (s *Service) findEarlier(p auth.Principal, body *command.CreateJob) *state.Job {
+// findEarlier returns a job that computed the same as a new job, nil if none is found among maxRead. It reads the state
+// of this node without waiting for the newest changes.
+func (s *Service) findEarlier(p auth.Principal, body *command.CreateJob, maxRead int) *state.Job {
 	var found []*state.Job
 	err := s.cfg.State.View(func(v *state.View) (err error) {
-		found, err = s.findComputed(v, p, body, 1, maxEarlierRead)
+		found, err = s.findComputed(v, p, body, 1, maxRead)
 		return err
 	})
 	if err != nil {
@@ -112,57 +113,60 @@ func (s *Service) findComputed(
 	}
 	var found []*state.Job
 	for _, spelt := range spellings(d.Definition, body) {
-		more, err := s.findBySpelling(v, p, spelt, d.Record.Defaults, limit-len(found), maxRead)
-		if found = append(found, more...); err != nil || len(found) == limit {
-			return found, err
+		digest, ok := state.RequestDigest(spelt.Digest, spelt.Inputs, spelt.Parameters, d.Record.Defaults)
+		if !ok {
+			return nil, nil
+		}
+		page, _, err := v.JobsByRequest(digest, nil, maxRead)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range page {
+			j, err := s.reusable(v, p, f.Job)
+			isSame := false
+			if j != nil && j.Id != body.Id {
+				isSame, err = didTheSame(v, d.Definition, j, spelt, spelt != body)
+			}
+			if isSame {
+				found = append(found, j)
+			}
+			if err != nil || len(found) == limit {
+				return found, err
+			}
 		}
 	}
 	return found, nil
 }
 
-// findBySpelling is findComputed for the jobs whose values are spelt as those of body.
-func (s *Service) findBySpelling(
-	v *state.View, p auth.Principal, body *command.CreateJob, defaults []*command.Parameter, limit, maxRead int,
-) ([]*state.Job, error) {
-	digest, ok := state.RequestDigest(body.Digest, body.Inputs, body.Parameters, defaults)
-	if !ok {
-		return nil, nil
+// reusable returns a job whose results p may reuse, or nil.
+func (s *Service) reusable(v *state.View, p auth.Principal, id string) (*state.Job, error) {
+	j, err := v.Job(id)
+	if err != nil || uws.Phase(j.Phase) != uws.Completed || s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil {
+		return nil, ignoreNotFound(err)
 	}
-	page, _, err := v.JobsByRequest(digest, nil, maxRead)
-	if err != nil {
+	if known, err := s.mayReadInputs(v, p, j); err != nil || !known {
 		return nil, err
 	}
-	var found []*state.Job
-	for _, f := range page {
-		j, err := v.Job(f.Job)
-		if errors.Is(err, state.ErrNotFound) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if j.Id == body.Id || uws.Phase(j.Phase) != uws.Completed ||
-			s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)) != nil {
-			continue
-		}
-		if known, err := s.mayReadInputs(v, p, j); err != nil {
-			return nil, err
-		} else if !known {
-			continue
-		}
-		retracted, err := v.Retracted(j)
-		if err != nil {
-			return nil, err
-		}
-		if len(retracted) > 0 {
-			continue
-		}
-		found = append(found, j)
-		if len(found) == limit {
-			break
-		}
+	if retracted, err := v.Retracted(j); err != nil || len(retracted) > 0 {
+		return nil, err
 	}
-	return found, nil
+	return j, nil
+}
+
+// didTheSame reports whether a completed job is the same job as a request; see spellings for isRespelt.
+func didTheSame(
+	v *state.View, d *definition.Definition, j *state.Job, body *command.CreateJob, isRespelt bool,
+) (bool, error) {
+	spec, err := v.Spec(j.Id)
+	if err != nil || isRespelt && spec.CoordinatorVersion != "" {
+		return false, err
+	}
+	made, err := v.Attempt(j.Id, j.ResultsEpoch)
+	if err != nil {
+		return false, ignoreNotFound(err)
+	}
+	did := work{spec.Parameters, state.ReceivedInputs(spec, made.Facts)}
+	return isSameWork(d, did, work{body.Parameters, body.Inputs}), nil
 }
 
 // retracted returns the identifiers of the retracted files among a job's inputs. An error is only logged, because the
@@ -199,11 +203,14 @@ func (s *Service) reuse(
 	}
 	requests := spellings(d.Definition, proto.CloneOf(body))
 	for _, old := range candidates {
-		for _, spelt := range requests { // the state accepts only the spelling that the old job has
+		for i, spelt := range requests { // the state accepts only the spelling that the old job has
 			spelt.ReuseOf = old.Id
 			made, err := s.propose(ctx, p, key, hash, spelt)
 			switch {
 			case err == nil:
+				if i > 0 {
+					made.Doubts = respellings(body, spelt)
+				}
 				return made, nil
 			case errors.Is(err, command.ErrKeyConflict), !isRefused(err):
 				return nil, err
@@ -220,23 +227,29 @@ func isRefused(err error) bool {
 		errors.Is(err, command.ErrTooLarge)
 }
 
-// spellings returns the request of a new job, and copies with its numbers as other jobs may have stored
-// them. The index of requests compares text.
+// spellings returns the request of a new job, and a copy with its numbers as the first release stored them, if that
+// differs. The copy finds only jobs of that release, which has lost what their users typed.
 func spellings(d *definition.Definition, body *command.CreateJob) []*command.CreateJob {
 	all := []*command.CreateJob{body}
-	for _, respell := range []func(*definition.Parameter, []string) []string{
-		(*definition.Parameter).InFirstSpelling, (*definition.Parameter).InStandardSpelling,
-	} {
-		var other *command.CreateJob
-		for i, p := range body.Parameters {
-			if values := respell(d.ParameterOfValue(p.Name), p.Values); !slices.Equal(values, p.Values) {
-				if other == nil {
-					other = proto.CloneOf(body)
-					all = append(all, other)
-				}
-				other.Parameters[i].Values = values
+	for i, p := range body.Parameters {
+		if values := d.ParameterOfValue(p.Name).InFirstSpelling(p.Values); !slices.Equal(values, p.Values) {
+			if len(all) == 1 {
+				all = append(all, proto.CloneOf(body))
 			}
+			all[1].Parameters[i].Values = values
 		}
 	}
 	return all
+}
+
+// respellings tells a user which values a job has in another spelling than its request.
+func respellings(asked, spelt *command.CreateJob) (doubts []definition.Problem) {
+	for i, p := range spelt.Parameters {
+		if !slices.Equal(p.Values, asked.Parameters[i].Values) {
+			doubts = append(doubts, definition.Problem{
+				Name: p.Name, Why: "the reused results were computed with the spelling " + command.Clip(strings.Join(p.Values, ", "), 100),
+			})
+		}
+	}
+	return doubts
 }

@@ -147,6 +147,12 @@ func keyFile(job string, f *command.File) key {
 // are those of the committed attempt; they have the content of inputs by URL.
 func (t *tx) requestDigestOf(j *Job, f *command.Facts) []byte {
 	spec := t.spec(j.Id)
+	request, _ := RequestDigest(j.Digest, ReceivedInputs(spec, f), spec.Parameters, t.definition(j).Defaults)
+	return request
+}
+
+// ReceivedInputs returns the inputs of a job, in which those by URL have the SHA-256 that an attempt has received.
+func ReceivedInputs(spec *Spec, f *command.Facts) []*command.Input {
 	inputs := slices.Clone(spec.Inputs)
 	seen := map[string]int{} // inputs by name
 	for i, in := range inputs {
@@ -154,12 +160,12 @@ func (t *tx) requestDigestOf(j *Job, f *command.Facts) []byte {
 		seen[in.Name]++
 		if in.Source == command.Input_URL {
 			inputs[i] = &command.Input{
-				Name: in.Name, Sha256: receivedSHA(f, in.Name, n), FileName: in.FileName, Named: in.Named,
+				Name: in.Name, Source: in.Source, Url: in.Url, Sha256: receivedSHA(f, in.Name, n), FileName: in.FileName,
+				Named: in.Named,
 			}
 		}
 	}
-	request, _ := RequestDigest(j.Digest, inputs, spec.Parameters, t.definition(j).Defaults)
-	return request
+	return inputs
 }
 
 // searchKeySet collects the search keys of a job, within the limits.

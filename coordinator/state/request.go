@@ -13,7 +13,10 @@ import (
 
 // RequestDigest returns a digest of what a job computes: the definition's digest, the names and SHA-256 of the inputs,
 // and the values of all parameters, including defaults. The order of inputs and parameters does not matter. File
-// names count where the code sees them.
+// names count in format 2.
+//
+// The digest is only an index: the code can tell some requests with one digest apart. Package jobs decides which of them
+// are the same job.
 //
 // It returns false for a job that cannot be reused: it has a secret parameter, or an input whose content is not known.
 // Digests are stored, so this function must always return the same one for the same request.

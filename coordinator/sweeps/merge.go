@@ -19,7 +19,7 @@ type merger struct {
 	definition  *definition.Definition // of asked
 	generation  uint64                 // of next
 	hasOwnNames bool                   // the user has named the rows
-	retried     retriedSources
+	values      *sameValues
 
 	next    *plan
 	change  userapi.SweepChange
@@ -45,7 +45,9 @@ func (m *merger) merge(mayReplace bool) error {
 		for i, r := range m.asked.Rows {
 			asked[r.Name] = i
 		}
-		m.mergeOldRows(asked)
+		if m.mergeOldRows(asked); m.values.err != nil {
+			return m.values.err
+		}
 	}
 	for i, r := range m.asked.Rows {
 		if _, isNew := asked[r.Name]; isNew || m.old == nil {
@@ -146,7 +148,7 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 	old, unnamed, unnamedReplaced := m.old.plan, 0, 0
 	isVersionSame := m.old.Definition.Version == m.definition.Version
 	isFixedSame := isVersionSame && slices.Equal(old.Columns, m.next.Columns) &&
-		maps.EqualFunc(old.Fixed, m.next.Fixed, sameItems)
+		maps.EqualFunc(old.Fixed, m.next.Fixed, equalItems)
 	if !isVersionSame {
 		m.differ("it has version %s, not %s", m.old.Definition.Version, m.definition.Version)
 	}
@@ -163,7 +165,7 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		}
 
 		runsAgain := origin >= 0 && state.HasFailed()
-		isSame := isFixedSame && sameItems(before.Cells, r.Cells) ||
+		isSame := isFixedSame && equalItems(before.Cells, r.Cells) ||
 			isVersionSame && m.compare(before, &r, state.Job != "" && !runsAgain)
 		switch {
 		case !isSame:
@@ -205,8 +207,6 @@ func keepResources(changes map[string][]string) map[string][]string {
 	return changes
 }
 
-func sameItems(a, b []item) bool { return slices.EqualFunc(a, b, item.same) }
-
 // compare reports whether the job of a row would get the same values, and updates what retries have changed in r. A
 // value is the same if it is that of the submit before, or that of a retry. Other resources are no difference, but a
 // row that keeps its job remembers those that the job got.
@@ -216,8 +216,8 @@ func (m *merger) compare(before, r *planRow, keepsJob bool) (isSame bool) {
 	for _, name := range slices.Concat(old.names(before), m.next.names(r)) {
 		now, had := m.orDefault(name, m.next.given(r, name)), m.orDefault(name, old.value(before, name))
 		switch {
-		case m.same(name, m.orDefault(name, old.given(before, name)), now):
-		case m.same(name, had, now):
+		case m.values.same(m.next, name, m.orDefault(name, old.given(before, name)), now):
+		case m.values.same(m.next, name, had, now):
 			delete(r.Changes, name)
 		case isResource(name):
 			m.note("%s has changed; that counts only for rows that get a new job", name)
@@ -246,13 +246,6 @@ func (m *merger) orDefault(name string, items []item) []item {
 		return textItems(defaultOf(m.definition, name))
 	}
 	return items
-}
-
-func (m *merger) same(name string, a, b []item) bool {
-	if p := m.definition.Parameter(name); p != nil {
-		return p.Same(itemTexts(a), itemTexts(b))
-	}
-	return slices.EqualFunc(a, b, func(before, now item) bool { return before.same(now) || m.retried.isSame(before, now) })
 }
 
 func (m *merger) differIn(name string, r *planRow, had, now []item) {

@@ -72,11 +72,9 @@ type item struct {
 	Gathers string `json:"gathers,omitempty"`
 }
 
-// same reports whether two items give a job the same value. Files are compared by their content.
-func (a item) same(b item) bool {
-	if a.SHA256 != "" {
-		return a.SHA256 == b.SHA256 && a.IsFolder == b.IsFolder
-	}
+// equal reports whether two items are equal, apart from what no job gets.
+func (a item) equal(b item) bool {
+	a.Path, a.ContentType = b.Path, b.ContentType
 	return a == b
 }
 
@@ -165,14 +163,7 @@ func (p *plan) names(r *planRow) []string {
 func (p *plan) request(r *planRow) (jobs.Request, error) {
 	request := jobs.Request{Parameters: map[string][]string{}}
 	for _, name := range p.names(r) {
-		for _, it := range p.value(r, name) {
-			switch {
-			case it.SHA256 != "":
-				request.Uploads = append(request.Uploads, p.upload(name, it))
-			case it.Sweep == "":
-				request.Parameters[name] = append(request.Parameters[name], cmp.Or(it.URL, it.Text))
-			}
-		}
+		p.addTo(&request, name, p.value(r, name))
 	}
 
 	var err error
@@ -183,6 +174,18 @@ func (p *plan) request(r *planRow) (jobs.Request, error) {
 		return p.Settings[field]
 	})
 	return request, err
+}
+
+// addTo gives a request the values for a name, except the results of other rows.
+func (p *plan) addTo(request *jobs.Request, name string, items []item) {
+	for _, it := range items {
+		switch {
+		case it.SHA256 != "":
+			request.Uploads = append(request.Uploads, p.upload(name, it))
+		case it.Sweep == "":
+			request.Parameters[name] = append(request.Parameters[name], cmp.Or(it.URL, it.Text))
+		}
+	}
 }
 
 func (p *plan) upload(name string, it item) jobs.Upload {

@@ -113,7 +113,7 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 	}
 
 	m := &merger{old: old, asked: asked, definition: published.Definition, generation: 1}
-	m.retried = retriedSources{view: s.cfg.State.View, known: map[[2]string]bool{}}
+	m.values = s.newSameValues(ctx, p, published.Definition)
 	m.hasOwnNames = slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed })
 	if old != nil {
 		m.generation = old.Record.Generation + 1

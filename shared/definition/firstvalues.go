@@ -50,20 +50,6 @@ func (p *Parameter) InFirstSpelling(values []string) []string {
 	return values
 }
 
-// InStandardSpelling returns checked values without the exponents that only the first spelling has.
-func (p *Parameter) InStandardSpelling(values []string) []string {
-	if !p.Type.isReal() || p.Verbatim {
-		return values
-	}
-	values = slices.Clone(values)
-	for i, v := range values {
-		if standard, err := p.readList(v); err == nil {
-			values[i] = standard
-		}
-	}
-	return values
-}
-
 // WithFirstSpelling returns a copy of a definition that was published before LevelValues. Its defaults, limits and
 // options are those that its jobs have always had.
 func (d *Definition) WithFirstSpelling() *Definition {

@@ -67,17 +67,6 @@ func TestChangedDraftNeedsAnotherAgent(t *testing.T) {
 	})
 }
 
-func TestReuseInEitherSpelling(t *testing.T) {
-	w := coordtest.NewWorld(t, withValuesCode)
-	for first, second := range map[string]string{"1e6": "1000000", "2000000": "2e6"} {
-		job := w.Run("values", "x", first)
-		w.Site.Complete(job)
-		if got := w.View(w.Run("values", "x", second, "REUSE", "true")).ReusedFrom; got != coordtest.JobID(job) {
-			t.Errorf("%s reused %q, want the job with %s", second, got, first)
-		}
-	}
-}
-
 func TestMisspeltTableInAFolderOnlyWarns(t *testing.T) {
 	w := coordtest.NewWorld(t, withValuesCode)
 	w.WantWords(strings.Join(w.DefinitionWarnings(), ""), "values/definition.toml", "resource: unknown key")

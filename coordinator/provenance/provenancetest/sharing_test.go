@@ -152,9 +152,9 @@ func TestSharedJob(t *testing.T) {
 func TestGuessedInput(t *testing.T) {
 	w := newWorld(t)
 	source := w.run(coordtest.Alice, "source", nil)
-	job := w.run(coordtest.Alice, "b", nil, "data", "consort:"+source+"/answer")
+	job := w.run(coordtest.Alice, "b", nil, "extra", "consort:"+source+"/answer")
 	w.share(job)
-	guess := w.run(coordtest.Bob, "c", nil, "data", "file:source")
+	guess := w.run(coordtest.Bob, "c", nil, "extra", "file:source")
 
 	check := func(want int) {
 		t.Helper()
