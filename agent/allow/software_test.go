@@ -9,7 +9,7 @@ import (
 	"consort/agent/policy"
 )
 
-func TestAddSoftware(t *testing.T) {
+func TestAddDefinition(t *testing.T) {
 	const (
 		head  = "# our site\nformat = 1\n"
 		table = "[software.sky]\nmodules = ['sky/2']\n"

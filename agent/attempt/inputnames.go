@@ -33,7 +33,11 @@ func arrivalPath(number int) string { return fmt.Sprintf("%s/%d", definition.Res
 
 // nameInputs moves the inputs from where they arrived to their paths, and writes inputsFile.
 func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *placedInputs) error {
-	named := chooseNames(bundle, all)
+	given, err := a.placeholderValues(bundle.Definition, a.lease.Parameters, false)
+	if err != nil {
+		return err
+	}
+	named := chooseNames(bundle, all, given.Values)
 	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
 	if err != nil {
 		return err
@@ -60,9 +64,22 @@ func (a *Attempt) nameInputs(bundle *definition.Bundle, all []*input, placed *pl
 	}
 	a.noteList(siteapi.InputNote+"s have other names, because theirs are unsafe or taken", renamed,
 		"; the code finds all in $CONSORT_INPUTS")
+	a.noteChosenPaths(bundle.Definition, named, given.Values)
 
 	text, err := json.MarshalIndent(byInput, "", "  ")
 	return errors.Join(err, work.RemoveAll(definition.ReservedDir), a.dir.write(a.dir.metaFile(inputsFile), text))
+}
+
+// noteChosenPaths names the inputs that are also outputs by the request. A code that does not expect that empties them.
+func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput, values definition.Values) {
+	for i := range d.Outputs {
+		o := &d.Outputs[i]
+		chosen := d.ChosenName(o, values)
+		if slices.ContainsFunc(named, func(n *namedInput) bool { return n.Path == chosen && n.def.Writable }) {
+			a.notef("%s %q is also the file of output %s, because parameter %s names it; if the code is not to change "+
+				"it in place, choose another name", siteapi.InputNote, chosen, o.Name, o.NameFrom)
+		}
+	}
 }
 
 // maxInputsFile is how many bytes of inputsFile are read back.
@@ -70,7 +87,8 @@ const maxInputsFile = 128 << 20
 
 // placedPaths returns definition.WorkFolder.Placed. The code can change inputsFile, but so it can its outputs.
 func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
-	if !slices.ContainsFunc(d.Outputs, func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }) {
+	isInput := func(o definition.Output) bool { return d.Input(o.NameFrom) != nil }
+	if !d.HasInputInWorkFolder() && !slices.ContainsFunc(d.Outputs, isInput) {
 		return nil
 	}
 	var byInput map[string][]namedInput
@@ -87,7 +105,7 @@ func (a *Attempt) placedPaths(d *definition.Definition) map[string][]string {
 }
 
 // chooseNames returns the files and folders of all inputs with their paths, in the order of the lease.
-func chooseNames(bundle *definition.Bundle, all []*input) (named []*namedInput) {
+func chooseNames(bundle *definition.Bundle, all []*input, values definition.Values) (named []*namedInput) {
 	for number, in := range all {
 		inText := bundle.PutsIntoText(in.def)
 		add := func(from, name string) {
@@ -110,17 +128,17 @@ func chooseNames(bundle *definition.Bundle, all []*input) (named []*namedInput) 
 	}
 
 	numberCopies(named)
-	taken, outputs := fixedPaths(bundle.Definition), pathSet{}
-	for _, o := range bundle.Definition.Outputs {
-		outputs.add(o.File)
+	taken, written := fixedPaths(bundle.Definition), map[*definition.Input]definition.Written{}
+	for _, in := range all {
+		written[in.def] = bundle.Definition.WrittenFor(in.def, values)
 	}
 	for _, n := range named {
 		switch n.Path = n.wanted; {
-		case n.def.InWorkFolder(): // it is writable, so it may become an output
-			n.Path = taken.takeFree(n, "", nil)
+		case n.def.InWorkFolder():
+			n.Path = taken.takeFree(n, "", written[n.def])
 		case n.def.KeepsNames() || n.def.KeepEnding && n.wanted != n.def.File:
 			dir, _ := path.Split(n.def.File)
-			n.Path = taken.takeFree(n, dir, outputs)
+			n.Path = taken.takeFree(n, dir, written[n.def])
 		}
 	}
 	return named
@@ -236,11 +254,17 @@ func (s pathSet) isFree(p string) bool {
 }
 
 // takeFree returns the wanted path, or that path with a number in front of the part that the user chose, which
-// follows dir. It also avoids the paths of others.
-func (s pathSet) takeFree(n *namedInput, dir string, others pathSet) string {
+// follows dir. It also avoids the paths at which the code writes.
+func (s pathSet) takeFree(n *namedInput, dir string, written definition.Written) string {
+	const maxBlocked = 100 // patterns can be such that each number is blocked
 	first, rest, _ := strings.Cut(n.wanted[len(dir):], "/")
-	for number := n.copy; ; number++ {
-		if p := path.Join(dir, filelist.Numbered(first, number), rest); s.isFree(p) && others.isFree(p) {
+	with := func(number int) string { return path.Join(dir, filelist.Numbered(first, number), rest) }
+	for number, blocked := n.copy, 0; ; number++ {
+		switch p := with(number); {
+		case !s.isFree(p):
+		case blocked < maxBlocked && written.Blocks(p, with(number+1)):
+			blocked++
+		default:
 			s.add(p)
 			return p
 		}

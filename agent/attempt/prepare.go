@@ -171,9 +171,6 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.placeCheckpoint(ctx, bundle.Definition, in.endings); err != nil {
-		return nil, err
-	}
 	if err := a.planPart(bundle.Definition, &permission); err != nil {
 		return nil, err
 	}
@@ -184,6 +181,12 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	askedVersions, reports := versionCommands(bundle.Definition, permission.Software)
 	argv, configs, err := a.writeJobFiles(ctx, bundle, values, &permission, reports)
 	if err != nil {
+		return nil, err
+	}
+	if err := a.dateGivenFiles(bundle.Definition); err != nil {
+		return nil, preparationFailure(err)
+	}
+	if err := a.placeCheckpoint(ctx, bundle.Definition, in.endings); err != nil {
 		return nil, err
 	}
 

@@ -49,7 +49,7 @@ func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailReq
 		return nil, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
 	}
 	raised := &command.RaisedMemory{Features: siteapi.FeatureLevels(d.Limits.ResourcesLevel(0, wanted))}
-	needs := shape.From(j, spec).AddSoftware(d)
+	needs := shape.From(j, spec).AddDefinition(d)
 	if raised.Bytes = s.cfg.MostMemory(needs, wanted, raised.Features); raised.Bytes <= had {
 		r.Message += "; no site can give it more"
 		return nil, nil

@@ -47,4 +47,4 @@ func Plan(p auth.Principal, published *definitions.Published, r Request) *Job {
 }
 
 // Needs returns what the job needs from a site.
-func (j *Job) Needs() *shape.Needs { return shape.From(j.Job, j.Spec).AddSoftware(j.Definition) }
+func (j *Job) Needs() *shape.Needs { return shape.From(j.Job, j.Spec).AddDefinition(j.Definition) }

@@ -134,7 +134,7 @@ func advise(j *jobs.Job, credentials []*command.Credential, sites []shape.Site, 
 
 	found := map[shape.Field][]shape.Change{} // one for each site that would accept the job
 	for change, sites := range affected {
-		changed := change.Needs(j.Job, j.Spec).AddSoftware(j.Definition).WithCredentials(credentials)
+		changed := change.Needs(j.Job, j.Spec).AddDefinition(j.Definition).WithCredentials(credentials)
 		for _, refusal := range changed.Refusals(sites) {
 			if refusal == nil {
 				found[change.Field] = append(found[change.Field], change)

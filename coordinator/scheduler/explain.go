@@ -114,7 +114,7 @@ func (s *Scheduler) needsAndProblem(id string) (needs *shape.Needs, problem erro
 	if err != nil {
 		return nil, err
 	}
-	return s.withCredentials(needs).AddSoftware(s.definitionOf(needs.Code())), problem
+	return s.withCredentials(needs).AddDefinition(s.definitionOf(needs.Code())), problem
 }
 
 // refusals returns for each online site why it cannot run a job, or that one of them can. Downtimes come

@@ -151,7 +151,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 		return false, err
 	}
 	s.checkCode(v, needs.Code())
-	needs = s.queuedNeeds(needs).AddSoftware(s.definitions[needs.Code()])
+	needs = s.queuedNeeds(needs).AddDefinition(s.definitions[needs.Code()])
 	if !s.setHome(j, needs, where) {
 		s.queue.Remove(id)
 		return false, nil

@@ -5,6 +5,7 @@
 package shape
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -30,7 +31,8 @@ type Needs struct {
 	owner     unique.Handle[string]
 	urls      []string // inputs that the site fetches
 
-	credentials string // see Shape
+	credentials string      // see Shape
+	spec        *state.Spec // until AddDefinition
 }
 
 // Code is the code of a job: a version of a definition.
@@ -70,6 +72,7 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 		code:     unique.Make(Code{Definition: j.Definition, Version: j.DefinitionVersion, Digest: j.Digest}),
 		owner:    unique.Make(j.Owner),
 		urls:     urlsOf(spec.Inputs),
+		spec:     spec,
 		resources: unique.Make(resources{
 			Demand: r.Demand(), scratchBytes: r.ScratchBytes, features: joinLines(asked.GetFeatures()),
 			shortestPart: asked.GetShortestPartSeconds(),
@@ -77,20 +80,47 @@ func From(j *state.Job, spec *state.Spec) *Needs {
 	}
 }
 
-// AddSoftware adds the names of the software that the job's code needs, which are not in the records of the job. It
-// returns n. With a nil definition, only the agent checks whether a site can provide them together.
-func (n *Needs) AddSoftware(d *definition.Definition) *Needs {
-	if d == nil || len(d.Software) < 2 {
+// AddDefinition adds what is not in the records of the job: the names of the software that its code needs, and the
+// agent that the names of its inputs need. It returns n. With a nil definition, only the agent checks whether a site
+// can provide the software together.
+func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
+	spec := n.spec
+	n.spec = nil // a queue has many Needs
+	if d == nil {
 		return n
 	}
-	var names []string
-	for _, s := range d.Software {
-		names = append(names, s.Name)
-	}
+
 	r := n.resources.Value()
-	r.software = joinLines(names)
+	if len(d.Software) > 1 {
+		var names []string
+		for _, s := range d.Software {
+			names = append(names, s.Name)
+		}
+		r.software = joinLines(names)
+	}
+	if levels := siteapi.FeatureLevels(inputsLevel(d, spec)); levels != nil {
+		r.features = joinLines(slices.AppendSeq(levels, eachLine(r.features)))
+	}
 	n.resources = unique.Make(r)
 	return n
+}
+
+// inputsLevel returns the lowest level of an agent that keeps the inputs of a job away from its outputs. It is not
+// stored with the job, because a step of a chain learns the names of its inputs later.
+func inputsLevel(d *definition.Definition, spec *state.Spec) int {
+	level := definition.LevelFirst
+	if !d.HasInputInWorkFolder() {
+		return level
+	}
+	given := map[string][]string{}
+	for _, p := range spec.GetParameters() {
+		given[p.Name] = p.Values
+	}
+	values := d.Effective(func(name string) []string { return given[name] })
+	for _, in := range spec.GetInputs() {
+		level = max(level, d.InputLevel(in.Name, cmp.Or(in.FileName, in.Url), values))
+	}
+	return level
 }
 
 // Code returns the code that the job runs.

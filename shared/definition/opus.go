@@ -1,5 +1,11 @@
 package definition
 
+import (
+	"os"
+	"path"
+	"strings"
+)
+
 // Opus has the names that an imported code had in OPUS. Package opus writes and uses it.
 type Opus struct {
 	Name string `toml:"name" json:"name"`
@@ -9,6 +15,42 @@ type Opus struct {
 	Results map[string]string `toml:"results" json:"results,omitempty"`
 	// Checksum is that of the files as they were imported. It shows whether they were edited.
 	Checksum string `toml:"checksum" json:"-"`
+}
+
+// LateArgument begins an argument of an imported code. The name of an output follows, "=", and the names of its files,
+// with variables of the shell. The code expands them when the script ends, and links the files into the output.
+const LateArgument = "_opus_late_"
+
+// LateFiles returns the paths and patterns at which the script of an imported code writes an output whose name has
+// variables. It leaves out those that depend on more than the parameters.
+func (d *Definition) LateFiles(o *Output, values Values) (files []string) {
+	if d.Opus == nil {
+		return nil
+	}
+	const unknown = "\x00"
+	valueOf := func(variable string) string {
+		for v := range values.All() {
+			if old, isRenamed := d.Opus.Fields[v.Name]; old == variable || !isRenamed && v.Name == variable {
+				return strings.Join(v.Values, " ")
+			}
+		}
+		if variable == "wd" || variable == "PWD" {
+			return "."
+		}
+		return unknown
+	}
+	for _, e := range d.Run.Command {
+		names, isLate := strings.CutPrefix(strings.Join(e.List, " "), LateArgument+o.Name+"=")
+		if !isLate {
+			continue
+		}
+		for name := range strings.FieldsSeq(os.Expand(strings.ReplaceAll(names, "{{", "{"), valueOf)) {
+			if !strings.Contains(name, unknown) {
+				files = append(files, path.Clean(name))
+			}
+		}
+	}
+	return files
 }
 
 func (l *lint) checkOpus(d *Definition) {

@@ -191,7 +191,7 @@ func (m *importer) source() []byte {
 			line(t.args...)
 		}
 		if t.lateFiles != "" {
-			line("_opus_late_" + t.name + "=" + literalText(t.lateFiles))
+			line(definition.LateArgument + t.name + "=" + literalText(t.lateFiles))
 		}
 	}
 	out.WriteString("]\n")

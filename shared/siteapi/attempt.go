@@ -87,7 +87,7 @@ type Transfer struct {
 // A code can record its own provenance, as PROV-JSON in the file ProvenanceFile in its working directory. It is stored
 // like a log, under the name LogProvenance, but not sent while it grows.
 const (
-	ProvenanceFile = "internal_provenance.json"
+	ProvenanceFile = definition.ProvenanceFile
 	LogProvenance  = "provenance"
 )
 

@@ -110,10 +110,34 @@ echo "$seen" >>$out`,
 	wantRun(t, code, []string{file("table", "-my stars=(1)+.txt"), file("any", ".bashrc"), file("any", "script.sh")},
 		"out out.txt: _my_stars__1_+.txt|_bashrc 2-script.sh||3", "table _my_stars__1_+.txt: sent\nchanged",
 		"any 2-script.sh: sent", "any _bashrc: sent")
-	wantRun(t, code, []string{file("any", "out.txt")}, "out out.txt: sent\ntable.txt|out.txt||1")
+	wantRun(t, code, []string{file("any", "out.txt")}, "out out.txt: table.txt|2-out.txt||1", "any 2-out.txt: sent")
 	wantRun(t, code, []string{policy, "-fcutout=M 31&x"}, "out out.txt: table.txt|none|from_archive.dat|1|id=M%2031%26x")
 	wantRun(t, code, []string{policy, "-ftable=" + archive.URL + "/?q"},
 		"out out.txt: from_archive.dat|none||1", "table from_archive.dat: qchanged")
+}
+
+func TestInputIsNoOutputByAccident(t *testing.T) {
+	file := func(name string) string { return "-finput=@" + write(t, filepath.Join(t.TempDir(), name), "one\n") }
+	code := func(parameters, result, script string) string {
+		return opusCode{parameters, opusEntry("input", "", "file://$ID", ""), opusEntry("output", result, "", ""), script}.
+			imported(t)
+	}
+	const appends, hasName = "cat $input >$output; echo two >>$output", `<PARAM name="output" value="output.txt"/>`
+
+	wantRun(t, code("", "output.txt", appends), []string{file("output.txt")}, "output output.txt: one\ntwo")
+	wantRun(t, code(hasName, "", appends), []string{file("output.txt")}, "output output.txt: one\ntwo")
+	wantRun(t, code(`<PARAM name="phase" value="run"/>`, "${phase}.txt", appends), []string{file("run.txt")},
+		"output output.result/run.txt: one\ntwo")
+
+	inPlace := code(hasName, "", "echo two >>$input")
+	wantRun(t, inPlace, []string{file("mine.txt"), "-poutput=mine.txt"}, "output mine.txt: one\ntwo")
+	user{t: t}.want(0, "is also the file of output output", "definition try -poutput=a", file("a"), inPlace)
+
+	pattern := code("", "*.txt", "cat $input >copy.txt")
+	wantRun(t, pattern, []string{file("a.txt")}, "output copy.txt: one")
+	user{t: t}.want(0, `the code has not changed them: "a.txt"`, "definition try", file("a.txt"), pattern)
+	overwrites := code("", "*.txt", "echo >$input")
+	user{t: t}.want(0, `a pattern delivers them: "a.txt"`, "definition try", file("a.txt"), overwrites)
 }
 
 func TestImportedCodeHasOptionalResults(t *testing.T) {
