@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
+	"time"
 
 	"consort/agent/client"
-	"consort/agent/jobfile"
-	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/siteapi"
@@ -23,67 +19,9 @@ import (
 
 var errNothingSaved = errors.New("the code wrote none of its checkpoint files")
 
-// placeCheckpoint puts the files that an earlier part has saved into the working directory. They replace writable
-// inputs. All get the time of the job's creation, by which findCheckpoint knows those that the code has not written.
-func (a *Attempt) placeCheckpoint(ctx context.Context, d *definition.Definition, endings map[string]string) error {
-	if len(a.lease.Checkpoint) == 0 {
-		return nil
-	}
-	var paths []string
-	for _, f := range a.lease.Checkpoint {
-		if err := filelist.CheckPath(strings.TrimSuffix(f.Path, "/")); err != nil {
-			return a.policyFailure(fmt.Errorf("%.200q of the checkpoint: %w", f.Path, err))
-		}
-		paths = append(paths, f.Path)
-	}
-	if err := d.CheckCheckpointPaths(paths, endings); err != nil {
-		return a.policyFailure(err)
-	}
-
-	work, err := jobfile.OpenFolder(string(a.dir), a.dir.work())
-	if err != nil {
-		return preparationFailure(err)
-	}
-	defer work.Close()
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelMembers)
-	for _, f := range a.lease.Checkpoint {
-		g.Go(func() error { return a.placeSaved(gctx, work, f) })
-	}
-	return g.Wait()
-}
-
-func (a *Attempt) placeSaved(ctx context.Context, work *os.Root, f siteapi.File) error {
-	if err := work.MkdirAll(path.Dir(f.Path), 0o700); err != nil {
-		return preparationFailure(err)
-	}
-	if filelist.IsFolder(f.Path) {
-		return nil
-	}
-	if err := fetchContent(ctx, a.rt.Client, a.rt.Cache, a.Ref(), f.SHA256, f.Size); err != nil {
-		return fmt.Errorf("fetch %s of the checkpoint: %w", f.Path, err)
-	}
-
-	err := a.rt.Cache.Use(f.SHA256, func(src *os.File) error {
-		if err := work.RemoveAll(f.Path); err != nil {
-			return err
-		}
-		dst, err := work.OpenFile(f.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-		if err != nil {
-			return err
-		}
-		return errors.Join(staging.CopyVerified(ctx, dst, src, f.SHA256), dst.Close(),
-			work.Chtimes(f.Path, a.lease.Created, a.lease.Created))
-	})
-	if err == nil || ctx.Err() != nil || errors.Is(err, staging.ErrNotCached) { // then the step is repeated
-		return err
-	}
-	return preparationFailure(err)
-}
-
 // findCheckpoint returns the files of the checkpoint, or none if the code has written none of them in this attempt.
 // leftOut is for the message of the part, because a job shows only the notes of its last attempt. It is empty, or names
-// the first file that a checkpoint cannot have.
+// the first file that a checkpoint cannot have, and the first entry of the definition that matches nothing.
 func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, leftOut string, err error) {
 	isWritten := false
 	readErr := a.readWork(d, func(work definition.WorkFolder, _ definition.Values) {
@@ -99,29 +37,67 @@ func (a *Attempt) findCheckpoint(d *definition.Definition) (all []sentFile, left
 				}
 				line := siteapi.ManifestFile{Output: definition.CheckpointOutput, Path: f.Path, Size: f.Size}
 				all = append(all, sentFile{line, []byte(f.Target)})
-				isWritten = isWritten || a.isWritten(work.FS, &all[len(all)-1])
 			}
 		}
+		all = withFolders(all, d.Checkpoint)
+		isWritten = a.readStates(work.FS, all)
 	})
 	if err := errors.Join(readErr, err); err != nil || !isWritten {
 		return nil, leftOut, err
 	}
 
-	slices.SortFunc(all, func(a, b sentFile) int { return strings.Compare(a.Path, b.Path) })
-	all = slices.CompactFunc(all, func(a, b sentFile) bool { return a.Path == b.Path })
+	var paths []string
+	for _, f := range all {
+		paths = append(paths, f.Path)
+	}
+	if unmatched := d.Checkpoint.Unmatched(paths); len(unmatched) > 0 {
+		leftOut += fmt.Sprintf("; nothing matches %.200q of checkpoint.files", unmatched[0])
+	}
 	if len(all) > definition.MaxCheckpointFiles {
 		return nil, leftOut, fmt.Errorf("it has %d files; the limit is %d", len(all), definition.MaxCheckpointFiles)
 	}
 	return all, leftOut, a.checkOutputLimits(all)
 }
 
-// isWritten reports whether a file is another one than placeCheckpoint has left.
-func (a *Attempt) isWritten(work fs.FS, f *sentFile) bool {
-	if filelist.IsFolder(f.Path) {
-		return false
+// withFolders returns the lines sorted, and each once. If there is room, it adds a line for each folder within the
+// checkpoint, which then keeps its mode and time.
+func withFolders(lines []sentFile, c *definition.Checkpoint) []sentFile {
+	sorted := func(all []sentFile) []sentFile {
+		slices.SortStableFunc(all, func(a, b sentFile) int { return strings.Compare(a.Path, b.Path) })
+		return slices.CompactFunc(all, func(a, b sentFile) bool { return a.Path == b.Path })
 	}
-	info, err := fs.Stat(work, f.localPath())
-	return err != nil || info.ModTime().Unix() != a.lease.Created.Unix() || len(a.lease.Checkpoint) == 0
+	if lines = sorted(lines); len(lines) > definition.MaxCheckpointFiles {
+		return lines
+	}
+	all := slices.Clone(lines)
+	for _, f := range lines {
+		for dir := path.Dir(strings.TrimSuffix(f.Path, "/")); dir != "." && c.Covers(dir); dir = path.Dir(dir) {
+			all = append(all, sentFile{ManifestFile: siteapi.ManifestFile{Output: f.Output, Path: dir + "/"}})
+		}
+	}
+	if all = sorted(all); len(all) > definition.MaxCheckpointFiles {
+		return lines
+	}
+	return all
+}
+
+// readStates gives the lines their modes and times. It reports whether the code has written a file in this attempt.
+func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
+	a.mu.Lock()
+	restored := a.restoredTimes(a.data.Restored)
+	a.mu.Unlock()
+	for i := range lines {
+		f := &lines[i]
+		info, err := fs.Stat(work, strings.TrimSuffix(f.localPath(), "/"))
+		if err != nil { // the upload of a file fails, and names the cause
+			isWritten = isWritten || !filelist.IsFolder(f.Path)
+			continue
+		}
+		f.FileState = siteapi.FileState{Mode: uint32(info.Mode().Perm() | 0o400), ModifiedNs: info.ModTime().UnixNano()}
+		cut := cmp.Or(restored[f.Path], a.inputTime()).Sub(info.ModTime()) // some file systems keep only seconds
+		isWritten = isWritten || !info.IsDir() && (cut < 0 || cut >= time.Second)
+	}
+	return isWritten
 }
 
 // sendCheckpoint sends the checkpoint of a part that has ended. An error means that the caller tries again later. If

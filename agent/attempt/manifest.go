@@ -142,10 +142,14 @@ func (a *Attempt) sendManifest(ctx context.Context, files []sentFile) (manifest,
 
 // manifestParts divides a manifest so that each part fits into a command of the coordinators, also with long paths.
 func manifestParts(files []sentFile) (parts [][]siteapi.ManifestFile) {
-	const perLine = 90 // bytes for hash, size and encoding
+	const perLine = 90  // bytes for hash, size and encoding
+	const perState = 20 // for a siteapi.FileState
 	size := 0
 	for _, f := range files {
 		line := perLine + len(f.Output) + len(f.Path) + len(f.ContentType)
+		if f.Mode != 0 {
+			line += perState
+		}
 		if len(parts) == 0 || len(parts[len(parts)-1]) == siteapi.MaxManifestPart || size+line > siteapi.MaxManifestBytes {
 			parts, size = append(parts, nil), 0
 		}

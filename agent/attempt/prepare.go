@@ -186,7 +186,8 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err := a.dateGivenFiles(bundle.Definition); err != nil {
 		return nil, preparationFailure(err)
 	}
-	if err := a.placeCheckpoint(ctx, bundle.Definition, in.endings); err != nil {
+	restored, err := a.placeCheckpoint(ctx, bundle.Definition, in.endings)
+	if err != nil {
 		return nil, err
 	}
 
@@ -202,7 +203,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob = ownBatchJob
-		d.Facts.Staged = staged
+		d.Facts.Staged, d.Restored = staged, restored
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions

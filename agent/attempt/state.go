@@ -40,6 +40,7 @@ type entryData struct {
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
+	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
 }
 

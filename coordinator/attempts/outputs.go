@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/uploads"
+	"consort/shared/definition"
 	"consort/shared/failpoint"
 	"consort/shared/ids"
 	"consort/shared/siteapi"
@@ -155,9 +157,14 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 	checks.SetLimit(32) // each may ask other nodes
 	for _, f := range part.Files {
 		checks.Go(func() error { return s.checkSealed(a, f) })
-		body.Files = append(body.Files, &command.File{
+		file := &command.File{
 			Output: f.Output, Path: f.Path, Sha256: f.SHA256, Size: f.Size, ContentType: f.ContentType, Stayed: f.Stays,
-		})
+		}
+		// Below the level, the next part has a note about the lost times.
+		if f.Output == definition.CheckpointOutput && s.cfg.State.Level() >= command.LevelThirdRelease {
+			file.Mode, file.ModifiedNs = f.Mode&uint32(fs.ModePerm), f.ModifiedNs
+		}
+		body.Files = append(body.Files, file)
 	}
 	if err := checks.Wait(); err != nil {
 		return siteapi.Answer{}, err

@@ -72,7 +72,10 @@ func addCheckpoint(v *state.View, j *state.Job, l *siteapi.Lease) error {
 	l.EarlierSeconds = j.RunLimitSeconds - l.RunLimitSeconds
 	files, err := v.CheckpointFiles(j)
 	for _, f := range files {
-		l.Checkpoint = append(l.Checkpoint, siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
+		l.Checkpoint = append(l.Checkpoint, siteapi.SavedFile{
+			File:      siteapi.File{Path: f.Path, SHA256: f.Sha256, Size: f.Size},
+			FileState: siteapi.FileState{Mode: f.Mode, ModifiedNs: f.ModifiedNs},
+		})
 	}
 	return err
 }
@@ -83,7 +86,7 @@ const maxListBytes = 1 << 20
 
 // checkpointListBytes estimates the size of a lease's list of checkpoint files.
 func checkpointListBytes(l *siteapi.Lease) (bytes int) {
-	const perFile = 120 // for hash, size and keys
+	const perFile = 170 // for hash, size, mode, time and keys
 	for _, f := range l.Checkpoint {
 		bytes += len(f.Path) + perFile
 	}

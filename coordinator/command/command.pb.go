@@ -6150,6 +6150,8 @@ type File struct {
 	Stayed        bool                   `protobuf:"varint,360,opt,name=stayed,proto3" json:"stayed,omitempty"`                    // only a site has it; from level 10
 	FormerId      string                 `protobuf:"bytes,210,opt,name=former_id,json=formerId,proto3" json:"former_id,omitempty"` // as in Input
 	FormerHash    string                 `protobuf:"bytes,211,opt,name=former_hash,json=formerHash,proto3" json:"former_hash,omitempty"`
+	Mode          uint32                 `protobuf:"varint,540,opt,name=mode,proto3" json:"mode,omitempty"`                               // permission bits, only in a checkpoint; 0: not known; from level 12
+	ModifiedNs    int64                  `protobuf:"varint,541,opt,name=modified_ns,json=modifiedNs,proto3" json:"modified_ns,omitempty"` // since 1970, by the clock of the site; only with mode
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6238,6 +6240,20 @@ func (x *File) GetFormerHash() string {
 		return x.FormerHash
 	}
 	return ""
+}
+
+func (x *File) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *File) GetModifiedNs() int64 {
+	if x != nil {
+		return x.ModifiedNs
+	}
+	return 0
 }
 
 // StageManifest stores one part of a manifest. It is invisible until Commit. The first part has number 0.
@@ -11630,7 +11646,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12/\n" +
-	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\xda\x01\n" +
+	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\"\x91\x02\n" +
 	"\x04File\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
@@ -11640,7 +11656,10 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x06stayed\x18\xe8\x02 \x01(\bR\x06stayed\x12\x1c\n" +
 	"\tformer_id\x18\xd2\x01 \x01(\tR\bformerId\x12 \n" +
 	"\vformer_hash\x18\xd3\x01 \x01(\tR\n" +
-	"formerHash\"\x8f\x01\n" +
+	"formerHash\x12\x13\n" +
+	"\x04mode\x18\x9c\x04 \x01(\rR\x04mode\x12 \n" +
+	"\vmodified_ns\x18\x9d\x04 \x01(\x03R\n" +
+	"modifiedNs\"\x8f\x01\n" +
 	"\rStageManifest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +

@@ -43,6 +43,8 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
+	case slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).hasMode):
+		return LevelThirdRelease
 	case c.usesCheckpoints(), c.usesMoreMemory():
 		return LevelLongJobs
 	case c.usesStays():
@@ -97,6 +99,9 @@ func (c *Command) usesCheckpoints() bool {
 	resources := cmp.Or(c.GetCreateJob().GetResources(), c.GetUpdateJob().GetResources())
 	return c.GetFailAttempt().GetStop() != nil || resources.GetShortestPartSeconds() > 0
 }
+
+// hasMode reports whether a file of a checkpoint has its mode and time.
+func (f *File) hasMode() bool { return f.GetMode() != 0 || f.GetModifiedNs() != 0 }
 
 // usesMoreMemory reports whether a command is about more memory for a job that was killed for it.
 func (c *Command) usesMoreMemory() bool {

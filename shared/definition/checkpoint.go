@@ -115,13 +115,27 @@ func (d *Definition) CheckCheckpointPaths(paths []string, endings map[string]str
 	given := newMatcher(d, WorkFolder{Endings: endings})
 	for _, p := range paths {
 		p = strings.TrimSuffix(p, "/")
-		covers := func(pattern string) bool { return matchesStart(strings.Split(pattern, "/"), strings.Split(p, "/")) }
-		if d.Checkpoint == nil || !slices.ContainsFunc(d.Checkpoint.Files, covers) ||
-			given.skipGiven(candidate{path: p}, new(Match)) {
+		if d.Checkpoint == nil || !d.Checkpoint.Covers(p) || given.skipGiven(candidate{path: p}, new(Match)) {
 			return fmt.Errorf("%q is not among the checkpoint files of the definition", clip(p))
 		}
 	}
 	return nil
+}
+
+// Covers reports whether an entry of Files matches a path, or one of its folders.
+func (c *Checkpoint) Covers(p string) bool {
+	return slices.ContainsFunc(c.Files, func(entry string) bool { return covers(entry, p) })
+}
+
+// Unmatched returns the entries of Files of which a checkpoint with these paths has nothing.
+func (c *Checkpoint) Unmatched(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(c.Files), func(entry string) bool {
+		return slices.ContainsFunc(paths, func(p string) bool { return covers(entry, p) })
+	})
+}
+
+func covers(pattern, p string) bool {
+	return matchesStart(strings.Split(pattern, "/"), strings.Split(strings.TrimSuffix(p, "/"), "/"))
 }
 
 // matchesStart reports whether the parts of a pattern match a path, or one of its folders.

@@ -185,6 +185,15 @@ type ManifestFile struct {
 	Proof string `json:"proof,omitempty"`
 	// Stays is set for all files of a result that the site keeps instead of sending it; see StaysPath.
 	Stays bool `json:"stays,omitempty"`
+
+	FileState
+}
+
+// FileState is what a checkpoint keeps of a file or folder besides its content. It is zero for all other files, and if
+// an older program has handled the checkpoint. No hash covers it.
+type FileState struct {
+	Mode       uint32 `json:"mode,omitempty"`       // permission bits
+	ModifiedNs int64  `json:"modifiedNs,omitempty"` // since 1970, by the clock of the site
 }
 
 // CommitRequest ends an attempt with complete results, which become visible together.

@@ -42,7 +42,13 @@ type Lease struct {
 	EarlierSeconds int64 `json:"earlierSeconds,omitempty"`
 	// Checkpoint has the files that an earlier part has saved. The agent downloads each by its hash. The path of a
 	// folder ends in "/".
-	Checkpoint []File `json:"checkpoint,omitempty"`
+	Checkpoint []SavedFile `json:"checkpoint,omitempty"`
+}
+
+// SavedFile is a file or a folder of a checkpoint.
+type SavedFile struct {
+	File
+	FileState
 }
 
 // Definition identifies the exact code to run. The agent downloads the files by hash and computes the digest itself, so

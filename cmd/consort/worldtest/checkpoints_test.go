@@ -245,6 +245,48 @@ while :; do sleep 0.2; done
 	w.wantIn(shown, "ended with 0 instead of 85; so it counts as finished")
 }
 
+// TestCheckpointKeepsFiles compares what a code has left in one part with what it finds in the next.
+func TestCheckpointKeepsFiles(t *testing.T) {
+	t.Parallel()
+	const source = `format = 2
+name = "keeps"
+version = "1"
+title = "Keeps"
+files = ["run.sh"]
+input = [{ name = "data" }, { name = "todo", file = "todo/", multiplicity = "*", writable = true }]
+output = [{ name = "found", main = true, file = "found" }, { name = "left", file = "left" }]
+run.command = ["sh", "run.sh"]
+resources.memory = "50 MiB"
+checkpoint = { files = ["state", "left", "todo", "stat.bin"], signal = "USR1", notice = "2s", exit = 85 }
+`
+	const script = `list() { ls -dt data todo/* state/* state/*/*; ls -dl state/* state/*/* | cut -c 1-10; }
+if [ -e left ]; then list >found; exit; fi
+trap 'exit 85' USR1
+mkdir -p state/a state/b
+for file in state/b/1 state/a/2 state/a/3 state/a/1; do sleep 0.02; echo same >$file; done
+touch -t 200001010000 state/a/3
+chmod 750 state/a/2 state/b
+chmod 444 state/b/1
+rm todo/done
+list >left
+touch ready
+while :; do sleep 0.2; done
+`
+	files := fstest.MapFS{"keeps/definition.toml": {Data: []byte(source)}, "keeps/run.sh": {Data: []byte(script)}}
+	w := newPartsWorld(t, files, "keeps")
+	w.addSite("long", allowFor("keeps", time.Hour), nil)
+	job := w.submit(userapi.Submission{Definition: "keeps", Uploads: []userapi.Upload{
+		upload("data", "data", nil), upload("todo", "done", nil), upload("todo", "open", nil),
+	}})
+	w.stopPart(job, 1)
+	w.wait(job, uws.Completed)
+	if got := w.readResults(job); got["found"] != got["left"] || !strings.Contains(got["left"], "-rwxr-x---") {
+		t.Errorf("the second part found\n%swant what the first has left:\n%s", got["found"], got["left"])
+	}
+	w.wantIn(w.job(job).Attempts[0].Stopped, `nothing matches "stat.bin"`)
+	w.wantIn(strings.Join(w.job(job).Notes, "\n"), `which matched nothing: "stat.bin"`)
+}
+
 // backupHas reports whether a backup has a file with a content.
 func backupHas(t *testing.T, path, content string) (found bool) {
 	data, err := os.ReadFile(path)

@@ -1,0 +1,46 @@
+package attempt
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+func TestRestoredTimes(t *testing.T) {
+	a, at := newAttempt(t), func(ms int64) time.Time { return time.UnixMilli(1e12 + ms) }
+	a.lease.Created = at(-5000)
+	for name, ms := range map[string]int64{"old": 0, "d/a": 9001, "d/b": 9002, "d/e/": 9002} {
+		a.lease.Checkpoint = append(a.lease.Checkpoint, siteapi.SavedFile{
+			File: siteapi.File{Path: name}, FileState: siteapi.FileState{Mode: 0o600, ModifiedNs: at(ms).UnixNano()},
+		})
+	}
+	for name, c := range map[string]struct {
+		restored  time.Time
+		old, a, b int64
+	}{
+		"clocks that agree":         {at(9003), 0, 9001, 9002},
+		"the first clock was ahead": {at(5000), 0, 3000, 4000},
+		"an older agent":            {time.Time{}, -5000, -5000, -5000},
+	} {
+		want := map[string]time.Time{"old": at(c.old), "d/a": at(c.a), "d/b": at(c.b), "d/e/": at(c.b), "d/": at(c.b)}
+		if diff := cmp.Diff(want, a.restoredTimes(c.restored)); diff != "" {
+			t.Errorf("%s: (-want +got)\n%s", name, diff)
+		}
+	}
+}
+
+func TestCheckpointWithoutTimesHasANote(t *testing.T) {
+	a := newAttempt(t)
+	a.lease.Checkpoint = []siteapi.SavedFile{{File: siteapi.File{Path: "state/"}}}
+	d := &definition.Definition{Format: 2, Checkpoint: &definition.Checkpoint{Files: []string{"state"}}}
+	restored, err := a.placeCheckpoint(t.Context(), d, nil)
+	notes := a.facts().Notes
+	if err != nil || !restored.IsZero() || len(notes) != 1 || !strings.Contains(notes[0], "lost their times") {
+		t.Errorf("got the time %v, the notes %q and %v; want no time, and a note about the times", restored, notes, err)
+	}
+}
