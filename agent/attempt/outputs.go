@@ -58,6 +58,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition) (all []sentFile, missin
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
 		matches, missing = d.MatchOutputs(work, values)
 		a.noteChangedInputs(d, work, values, matches)
+		a.noteLackingResults(d, values)
 	})
 	if err != nil {
 		return nil, nil, err

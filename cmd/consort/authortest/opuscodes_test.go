@@ -182,7 +182,13 @@ func TestResultsOfImportedCodeWithVariablesInTheirPaths(t *testing.T) {
 	}.imported(t)
 	wantRun(t, code, nil, "map map.result/out.fits: map", "logs logs.result/a_1.log: a", "logs logs.result/b_1.log: b",
 		"first first.result/1.log: a")
-	user{t: t}.want(0, "The result outside lacks", "definition try", code)
+	user{t: t}.want(0, `leads out of the working folder: "1.txt" of result outside`, "definition try", code)
+
+	quiet := opusCode{
+		parameters: `<PARAM name="to" value="../tmp"/>`, generated: opusEntry("out", "$to/a.txt", "", ""),
+		script: "exec 2>errors; echo x >$out",
+	}.imported(t)
+	user{t: t}.want(0, `leads out of the working folder: "a.txt" of result out`, "definition try", quiet)
 }
 
 func TestShellOfImportedCode(t *testing.T) {
