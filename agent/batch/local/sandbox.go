@@ -28,7 +28,6 @@ type Sandbox struct {
 	exposed []string // secret files whose folder cannot be hidden
 
 	cutsNetwork bool
-	hasChmod    bool // bubblewrap has the option --chmod, as from version 0.5
 }
 
 // CutsNetwork reports whether the sandbox supports batch.Spec.CutNetwork. Some machines forbid network namespaces.
@@ -60,8 +59,6 @@ func NewSandbox(ctx context.Context, protected Protected) (*Sandbox, error) {
 	if err := s.choosePaths(protected); err != nil {
 		return nil, err
 	}
-	help, _ := exec.CommandContext(ctx, program, "--help").Output() // after an error, the probe says more
-	s.hasChmod = strings.Contains(string(help), "--chmod")
 	if s.cutsNetwork = s.probe(ctx, protected, ownNetwork) == nil; s.cutsNetwork {
 		return s, nil
 	}
@@ -179,32 +176,14 @@ func (s *Sandbox) command(job jobView, argv ...string) []string {
 		all = append(all, "--tmpfs", dir)
 	}
 	all = append(all, mounts("--ro-bind", withoutLinks(job.data))...)
-	visible := job.folders
 	if job.cache != "" {
 		caches := filepath.Dir(job.cache)
 		all = append(all, "--tmpfs", caches, "--bind", job.cache, job.cache, "--remount-ro", caches)
-		visible = append(slices.Clone(visible), caches)
 	}
-	return slices.Concat(all, s.refuseWrites(slices.Concat(s.hidden, job.hidden), visible), []string{"--"}, argv)
-}
-
-// refuseWrites returns the arguments that make writes to hidden folders fail, so that no file disappears in silence.
-// Bubblewrap reads the list of all mounts for each one that it makes read-only. So modes are used where possible: a job
-// that changes them reaches only memory of its own.
-func (s *Sandbox) refuseWrites(hidden, visible []string) (args []string) {
-	if !s.hasChmod {
-		for _, dir := range hidden {
-			args = append(args, "--remount-ro", dir)
-		}
-		return args
+	for _, dir := range slices.Concat(s.hidden, job.hidden) { // a file that is written there would vanish with the job
+		all = append(all, "--remount-ro", dir)
 	}
-	between := slices.DeleteFunc(parents(visible), func(dir string) bool {
-		return !covers(hidden, dir) || covers(visible, dir)
-	})
-	for _, dir := range slices.Concat(hidden, between) {
-		args = append(args, "--chmod", "0555", dir)
-	}
-	return args
+	return slices.Concat(all, []string{"--"}, argv)
 }
 
 // wrap returns the arguments that run a job's wrapper in the sandbox.

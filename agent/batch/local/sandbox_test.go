@@ -66,15 +66,9 @@ func TestInSandbox(t *testing.T) {
 
 // TestSandboxHides: a job can neither read nor change the agent's files.
 func TestSandboxHides(t *testing.T) {
-	t.Run("as installed", func(t *testing.T) { testSandboxHides(t, func(*Sandbox) {}) })
-	t.Run("without chmod", func(t *testing.T) { testSandboxHides(t, func(s *Sandbox) { s.hasChmod = false }) })
-}
-
-func testSandboxHides(t *testing.T, change func(*Sandbox)) {
 	f := newFixture(t)
 	other := batchtest.NewSpec(t, f.jobs, "exit 0")
 	box, agent := newSandbox(t, f.jobs)
-	change(box)
 	f.cfg.Sandbox = box
 	f.Restart(t)
 	program, err := os.Readlink(filepath.Join(agent, "program"))
@@ -82,23 +76,24 @@ func testSandboxHides(t *testing.T, change func(*Sandbox)) {
 		t.Fatal(err)
 	}
 	scripts := map[string]string{
-		"read the key":              `cat "$A/agent.key"`,
-		"read it by way of /proc":   fmt.Sprintf(`cat "/proc/%d/root$A/agent.key"`, os.Getpid()),
-		"change the policy":         `echo x >>"$A/policy.toml"`,
-		"replace the policy":        `echo x >new && mv -f new "$A/policy.toml"`,
-		"replace the folder":        `mv "$A" "$A.old"`,
-		"replace the folder above":  `mv "${A%/agent}" "${A%/agent}.old"`,
-		"unmount":                   `umount "$A/agent.key" || umount -l "$J"`,
-		"unmount in a namespace":    `unshare -Urm umount "$A/agent.key"`,
-		"see another attempt":       `ls "$O"`,
-		"leave something for later": `touch ~root/x 2>/dev/null || touch "$HOME_OF_ACCOUNT/x"`,
-		"link to the policy":        `ln "$A/policy.toml" linked && cat linked`,
-		"change the program":        `echo x >>"$P"`,
-		"replace the program":       `echo x >new && mv -f new "$P"`,
-		"change the agent's notes":  `echo x >../own/attempt.json`,
-		"replace the agent's notes": `mv ../own ../old`,
-		"write next to the attempt": `echo x >../../file || echo x >"$J/file"`,
-		"reach the key by a mode":   `chmod 700 "$A"; cat "$A/agent.key"`,
+		"read the key":                 `cat "$A/agent.key"`,
+		"read it by way of /proc":      fmt.Sprintf(`cat "/proc/%d/root$A/agent.key"`, os.Getpid()),
+		"change the policy":            `echo x >>"$A/policy.toml"`,
+		"replace the policy":           `echo x >new && mv -f new "$A/policy.toml"`,
+		"replace the folder":           `mv "$A" "$A.old"`,
+		"replace the folder above":     `mv "${A%/agent}" "${A%/agent}.old"`,
+		"unmount":                      `umount "$A/agent.key" || umount -l "$J"`,
+		"unmount in a namespace":       `unshare -Urm umount "$A/agent.key"`,
+		"see another attempt":          `ls "$O"`,
+		"leave something for later":    `touch ~root/x 2>/dev/null || touch "$HOME_OF_ACCOUNT/x"`,
+		"link to the policy":           `ln "$A/policy.toml" linked && cat linked`,
+		"change the program":           `echo x >>"$P"`,
+		"replace the program":          `echo x >new && mv -f new "$P"`,
+		"change the agent's notes":     `echo x >../own/attempt.json`,
+		"replace the agent's notes":    `mv ../own ../old`,
+		"write next to the attempt":    `echo x >../../file || echo x >"$J/file"`,
+		"write after a change of mode": `chmod 700 "$J"; echo x >"$J/file"`,
+		"reach the key by a mode":      `chmod 700 "$A"; cat "$A/agent.key"`,
 	}
 	if canConfine() {
 		scripts["signal the agent"] = fmt.Sprintf("kill -0 %d", os.Getpid())
