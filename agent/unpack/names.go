@@ -16,6 +16,8 @@ import (
 type Changes struct {
 	LeftOut  int // entries that macOS adds to an archive; see isMacMetadata
 	Composed int // entries whose names were changed; see Budget.Compose
+
+	Guessed string // the first name that was read as code page 437; the archive does not say which one it uses
 }
 
 // isMacMetadata reports whether an entry holds what macOS knows about other files. The Finder does not show such
@@ -31,23 +33,24 @@ func isMacMetadata(name string, isFolder bool) bool {
 var windowsSystems = []uint16{0, 10, 11, 14}
 
 // zipName returns the path of an entry as its maker saw it, with "/" between its parts.
-func zipName(f *zip.File) string {
+func zipName(f *zip.File) (name string, isGuessed bool) {
 	const utf8Flag = 1 << 11
 	name, isWindows := f.Name, slices.Contains(windowsSystems, f.CreatorVersion>>8)
 	if unicode := unicodePath(f); unicode != "" {
 		name = unicode
 	} else if isWindows && f.Flags&utf8Flag == 0 && !utf8.ValidString(name) {
 		name, _ = charmap.CodePage437.NewDecoder().String(name) // each byte is a character
+		isGuessed = true
 	}
 	if !isWindows {
-		return name
+		return name, isGuessed
 	}
 
 	name = strings.ReplaceAll(name, `\`, "/")
 	if len(name) > 2 && name[1:3] == ":/" { // a drive: checkPath refuses it as absolute
-		return "/" + name
+		return "/" + name, isGuessed
 	}
-	return name
+	return name, isGuessed
 }
 
 // unicodePath returns the name in UTF-8 that some programs store next to one in a local code page (APPNOTE 4.6.9),

@@ -45,7 +45,7 @@ func TestArchivesOfOtherSystems(t *testing.T) {
 		},
 		"tar of macOS":    {tarOf(t, file("./._n"), file("n/._a"), file("n/a")), false, "n n/a", Changes{LeftOut: 2}},
 		"PowerShell":      {zipFrom(t, windows, nil, `n\`, `n\a.fits`, `n\empty\`), false, "n n/a.fits n/empty", Changes{}},
-		"code page 437":   {zipFrom(t, windows, nil, "\x82toile"), false, "étoile", Changes{}},
+		"code page 437":   {zipFrom(t, windows, nil, "\x82toile"), false, "étoile", Changes{Guessed: "étoile"}},
 		"UTF-8, no flag":  {zipFrom(t, windows, nil, "étoile"), false, "étoile", Changes{}},
 		"Unicode field":   {zipFrom(t, windows, append(unicodeField, unicode...), local), false, unicode, Changes{}},
 		"root in zip":     {zipFrom(t, unix, nil, "/", "a"), false, "a", Changes{}},

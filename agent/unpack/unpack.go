@@ -183,7 +183,11 @@ func (u *unpacker) addZipEntry(f *zip.File) error {
 	if f.Flags&1 != 0 {
 		return errors.New("encrypted files are not supported")
 	}
-	name, header := zipName(f), f.FileHeader
+	name, isGuessed := zipName(f)
+	if isGuessed && u.changes.Guessed == "" {
+		u.changes.Guessed = name
+	}
+	header := f.FileHeader
 	header.Name = name // a final "/" makes it a folder
 	content, err := f.Open()
 	if errors.Is(err, zip.ErrAlgorithm) {
