@@ -11,6 +11,8 @@ import (
 // trialScript prints what a job sees, one word and a value in each line. Its arguments are the key, the home folder of
 // the account, and the files that the job must not change.
 const trialScript = `echo "node $(uname -n)"
+sync=sync; [ ! -x /bin/sync ] || sync=/bin/sync
+case $("$sync" --help 2>&1) in *BusyBox*) echo "busybox $sync" ;; esac
 [ -r "$1" ] && echo "reads $1"
 [ -w "$2" ] && echo "home $2"
 shift 2
@@ -41,6 +43,10 @@ func readTrial(site agent.Config, output string) []Result {
 	if lacks := seen["lacks"]; len(lacks) > 0 && site.Batch.System != "local" {
 		all = append(all, problem("data on nodes", "the compute node does not have "+strings.Join(lacks, ", "),
 			"mount it at the same path on all compute nodes, or remove it from [[data]] in the policy"))
+	}
+	if program := seen["busybox"]; len(program) > 0 && site.Batch.System != "local" { // there, the agent syncs
+		all = append(all, problem("sync on nodes", "the compute node's "+program[0]+" is BusyBox, which ignores errors; "+
+			"after a disk error, a job could complete with cut outputs", "install GNU coreutils on the compute nodes"))
 	}
 	if site.File == "" {
 		return all // there is nothing to protect yet
