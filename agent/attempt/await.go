@@ -150,7 +150,7 @@ func (a *Attempt) addUsage(ctx context.Context) {
 	a.mu.Lock()
 	job, usage := a.job, a.data.Facts.Usage
 	a.mu.Unlock()
-	if job == nil || usage == nil || usage.MaxRSSBytes > 0 {
+	if job == nil || usage == nil {
 		return // after a restart of the agent, the job is not followed any more
 	}
 
@@ -158,6 +158,7 @@ func (a *Attempt) addUsage(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	complete := *usage
-	complete.MaxRSSBytes, complete.CPUSeconds = measured.MaxRSSBytes, measured.CPUSeconds
+	complete.MaxRSSBytes = max(usage.MaxRSSBytes, measured.MaxRSSBytes)
+	complete.CPUSeconds = max(usage.CPUSeconds, measured.CPUSeconds)
 	a.data.Facts.Usage = &complete
 }

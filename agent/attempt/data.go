@@ -65,7 +65,7 @@ func (a *Attempt) placeData(ctx context.Context, in *input, f *os.File, folder s
 		// Through a link, a code that updates its input would change the site's file.
 		err = a.copyInput(ctx, in, f)
 	default:
-		in.dataFolder = folder
+		in.dataFolder, in.dataFile = folder, f.Name()
 		err = jobfile.Link(string(a.dir), in.path, f.Name())
 	}
 	return placeFailure(ctx, in, err)

@@ -62,6 +62,9 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 		return err
 	}
 
+	if err := a.noteChanges(ctx); err != nil {
+		return err
+	}
 	if err := a.failureOf(*end, bundle.Definition); err != nil {
 		return err
 	}
@@ -78,6 +81,10 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
+	if batch.NodeRanOutOfMemory(a.dir.meta()) {
+		a.notef("the node ran out of memory, and a process of this job or of another one was killed; " +
+			"check that the results are complete")
+	}
 	end.Reason = a.general(end.Reason)
 	if err := a.endOfPart(end, d); err != nil {
 		return err

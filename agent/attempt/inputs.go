@@ -28,6 +28,7 @@ type placedInputs struct {
 	// dataFolders are the folders of this machine that inputs link to, as absolute paths without links. The code must
 	// see them at the same paths, read-only.
 	dataFolders []string
+	linked      []linkedFile
 }
 
 // input is one file of the lease while it is placed.
@@ -40,6 +41,7 @@ type input struct {
 
 	transfer   siteapi.Transfer
 	dataFolder string   // that path links to; empty: it is no link
+	dataFile   string   // in that folder
 	sourceName string   // that the server of a URL gives the file; not safe as a path; may be empty
 	items      []string // of a folder whose items count one by one, relative to path
 }
@@ -94,6 +96,9 @@ func (a *Attempt) placeInputs(
 
 	for _, in := range all {
 		placed.transfers = append(placed.transfers, in.transfer)
+		if in.dataFile != "" {
+			placed.linked = append(placed.linked, linkedFile{in.Name, in.dataFile, in.transfer.SHA256})
+		}
 		if in.dataFolder != "" && !slices.Contains(placed.dataFolders, in.dataFolder) {
 			placed.dataFolders = append(placed.dataFolders, in.dataFolder)
 		}

@@ -110,6 +110,8 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		return nil
 	case end.Cause == batch.OverRunLimit && a.data.Part.End == "": // the job has no time left
 		return nil
+	case notice == "" && end.Succeeded() && d.Checkpoint.Exit == 0 && batch.MayBePreempted(a.dir.meta()):
+		return a.doubtEnd(d)
 	case notice == "" && end.Cause != batch.Preempted && end.Cause != batch.OverRunLimit:
 		return nil
 	}
@@ -141,6 +143,20 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	}
 	return failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
 		cmp.Or(err, errNothingSaved), leftOut)
+}
+
+// doubtEnd decides about a code that ends in the same way when it has saved and when it has finished, and that may have
+// got the signal from Slurm. It is no part, because a code that has finished would then run again and again.
+func (a *Attempt) doubtEnd(d *definition.Definition) error {
+	const doubt = "squeue has failed on the node, so it is unknown whether a preemption has stopped a step of srun early"
+	if files, _, err := a.findCheckpoint(d); err == nil && len(files) == 0 {
+		return nil
+	}
+	if batch.ReadSamples(a.dir.meta()).HasSteps {
+		return failf(definition.ClassSiteTransient, "%s", doubt)
+	}
+	a.notef("%s; no step was seen, so the code counts as finished", doubt)
+	return nil
 }
 
 func (a *Attempt) whyStopped(end batch.Record, notice string) string {

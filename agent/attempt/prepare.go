@@ -204,6 +204,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob = ownBatchJob
 		d.Facts.Staged, d.Restored = staged, restored
+		d.Linked, d.Image = in.linked, permission.Setup.Image()
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings
 		d.Facts.Software, d.Facts.Image, d.AskedVersions = permission.Software, permission.Image, askedVersions

@@ -10,6 +10,7 @@ import (
 
 	"consort/agent/batch"
 	"consort/agent/journal"
+	"consort/agent/software"
 	"consort/agent/stay"
 	"consort/shared/siteapi"
 )
@@ -42,6 +43,8 @@ type entryData struct {
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
 	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
+	Linked        []linkedFile      `json:"linked,omitempty"`
+	Image         software.Image    `json:"image,omitzero"`
 }
 
 func (a *Attempt) stage() journal.Stage {
@@ -127,7 +130,7 @@ func addRecord(f *siteapi.Facts, end batch.Record) {
 		code := exitStatus(end)
 		f.ExitCode = &code
 	}
-	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes}
+	f.Usage = &siteapi.Usage{CPUSeconds: end.CPUSeconds, MaxRSSBytes: end.MaxRSSBytes, NodeMemoryBytes: end.NodeMemoryBytes}
 	if !f.Started.IsZero() {
 		f.Usage.WallSeconds = max(0, f.Ended.Sub(f.Started).Seconds())
 	}

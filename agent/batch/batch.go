@@ -194,8 +194,10 @@ type Record struct {
 	Reason      string    // more about the cause, for people; may be empty
 	Start, End  time.Time // by the site's clock; zero: not known
 	CPUSeconds  float64   // user and system time of all processes; 0: not known
-	MaxRSSBytes int64     // peak memory of the largest process; 0: not known
+	MaxRSSBytes int64     // peak memory of the largest process or task; 0: not known
 	Node        string    // name of the node where it ran; may be empty
+
+	NodeMemoryBytes int64 `json:",omitempty"` // peak memory of all processes on the first node; 0: not known
 }
 
 // Succeeded reports whether the code ended by itself with exit code 0.

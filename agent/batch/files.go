@@ -74,7 +74,11 @@ func (t *Tracker) readFiles(j *Job) {
 		started = &Started{ID: noID} // the code may run
 	}
 	codeEnded := HasEnded(j.spec.Dir)
-	t.readPacked(j, started, exit != nil)
+	t.readPacked(j, started)
+	var samples Samples
+	if exit != nil && !t.direct {
+		samples = ReadSamples(j.spec.Dir)
+	}
 
 	t.mu.Lock()
 	j.filesRead = begun
@@ -87,7 +91,7 @@ func (t *Tracker) readFiles(j *Job) {
 	}
 	if exit != nil {
 		note(&j.exitSince, true)
-		j.evidence.exit = exit
+		j.evidence.exit, j.samples = exit, samples
 	}
 	j.codeEnded = codeEnded
 	changed := j.update()

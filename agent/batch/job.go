@@ -45,11 +45,11 @@ type Job struct {
 	cancelWait retry.Backoff
 
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
-	peakBytes    int64     // of memory, as that runner has measured it
 	folderOpened time.Time // to see its new files
 	abortedAt    time.Time // when the file abort was first to be written
 	hasAbortFile bool      // that has succeeded
 
+	samples     Samples   // of the wrapper, after its end
 	endedAt     time.Time // when the job was seen to have ended
 	recordAsked time.Time // when the last answered query of the accounting about the job began
 	hasRecord   bool      // the accounting has answered about the ended job
@@ -306,11 +306,8 @@ func (j *Job) update() (changed bool) {
 	if j.codeEnded {
 		now.Ran = 0
 	}
-	if !j.tracker.direct && j.evidence.parallel { // the wrapper does not see the processes of all tasks
-		now.Record.CPUSeconds = j.evidence.record.CPUSeconds
-	}
-	if j.isPacked() {
-		now.Record.MaxRSSBytes = j.peakBytes
+	if now.Record.Ended && !j.tracker.direct {
+		j.addUsage(&now.Record)
 	}
 
 	before := j.verdict
@@ -321,6 +318,17 @@ func (j *Job) update() (changed bool) {
 	}
 	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
 		now.Record.Ended
+}
+
+// addUsage joins what the wrapper and the accounting have measured. The caller holds mu.
+func (j *Job) addUsage(r *Record) {
+	j.samples.AddTo(r)
+	if j.evidence.parallel || j.samples.HasSteps { // the wrapper does not see all processes
+		r.CPUSeconds = j.evidence.record.CPUSeconds
+	}
+	if r.Cause == OutOfMemory { // the kill came between two samples
+		r.NodeMemoryBytes = max(r.NodeMemoryBytes, j.spec.Resources.MemoryBytes)
+	}
 }
 
 // setTimes sets the times of the evidence. Only a look or a query that has been answered shows that something is missing:

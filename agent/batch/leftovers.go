@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -33,7 +32,6 @@ var leftoversText string
 
 // leftoversScript returns the part of the wrapper that waits for processes which outlive the code.
 func leftoversScript() string {
-	ticks := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds()/10, 10) }
 	return strings.NewReplacer("@IDLE@", ticks(leftoverIdle), "@BUSY@", ticks(leftoverBusy)).Replace(leftoversText)
 }
 

@@ -1,7 +1,6 @@
 # shellcheck shell=sh disable=SC2154,SC3013,SC3067 # a part of wrapper.sh and task.sh; Linux has test -O, -ef
 
 most_idle=@IDLE@ most_busy=@BUSY@ # in units of 10 ms
-candidates='/proc/[0-9]*' # the processes that find_leftovers looks at
 
 grep='grep' # the shell of a static BusyBox has its own grep, which stops at a NUL
 [ ! -x /bin/grep ] || grep=/bin/grep
@@ -12,7 +11,7 @@ grep='grep' # the shell of a static BusyBox has its own grep, which stops at a N
 find_leftovers() {
 	found=
 	others=
-	for process in $candidates; do
+	for process in /proc/[0-9]*; do
 		# Without access to its namespaces, neither its files nor its variables can be read, as outside a sandbox.
 		# Its root says nothing: that of a container can be a FUSE mount, which answers only inside.
 		[ "$process" != "/proc/$$" ] && [ -e "$process/ns/mnt" ] && [ -O "$process" ] || continue

@@ -3,6 +3,7 @@ package batch
 import (
 	_ "embed"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 const (
 	noticeFile = "notice" // has the reason why the code got the signal to save its state
 	stopFile   = "stop"   // has the reason why the agent wants that, or is empty
+
+	unansweredFile = "unanswered" // exists if Slurm did not say whether it preempts the job
 )
 
 // The reasons for a notice.
@@ -96,4 +99,10 @@ func ReadNotice(dir string) string {
 		return why
 	}
 	return NoticeBatchSystem
+}
+
+// MayBePreempted reports whether the wrapper could not find out if Slurm has asked the steps of the job to save and end.
+func MayBePreempted(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, unansweredFile))
+	return err == nil
 }

@@ -52,6 +52,6 @@ ask_about_preemption() {
 	if when=$(squeue --noheader --jobs="$id" --Format=PreemptTime); then
 		case $when in *[0-9]*) echo batch-system >"$dir/notice" ;; esac
 	elif command -v srun >/dev/null; then
-		echo "consort: squeue has failed, so it is unknown whether a preemption has stopped a step early" >>"$stderr"
+		command : >"$dir/unanswered"
 	fi
 }

@@ -61,6 +61,26 @@ func TestNotice(t *testing.T) {
 	})
 }
 
+// TestSqueueFails: a script whose step has saved in a grace time ends like one that has finished.
+func TestSqueueFails(t *testing.T) {
+	tools := t.TempDir()
+	for name, text := range map[string]string{"srun": "#!/bin/sh\n", "slurm.conf": "no configuration\n"} {
+		if err := os.WriteFile(filepath.Join(tools, name), []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("SLURM_JOB_ID", "7")
+	t.Setenv("SLURM_CONF", filepath.Join(tools, "slurm.conf"))
+	a := newAttempt(t, []string{"/bin/sh"}, "true")
+	a.Notice, a.Srun = Notice{Signal: "TERM"}, filepath.Join(tools, "srun")
+	if err := RequestNotice(a.dir, ""); err != nil {
+		t.Fatal(err)
+	}
+	if e := a.run(t); e.Status != 0 || !MayBePreempted(a.dir) {
+		t.Errorf("status %d, in doubt: %v; want 0 and a doubt", e.Status, MayBePreempted(a.dir))
+	}
+}
+
 func (a *attempt) awaitWorkFile(t *testing.T, name string) {
 	t.Helper()
 	waitFor(t, func() bool {

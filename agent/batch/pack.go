@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -37,7 +36,6 @@ const (
 	packedFile = "packed" // name, index and id of its runner
 	abortFile  = "abort"  // the runner must end this attempt
 	leftFile   = "left"   // the wrapper has ended, and not by the batch system
-	peakFile   = "peak"   // KiB of memory of the largest process
 )
 
 const (
@@ -148,7 +146,6 @@ var laneText string
 
 // script returns the script of the runners. indexVariable is empty if the batch system has no arrays.
 func (p *packPlan) script(work, indexVariable string) []byte {
-	ticks := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds()/10, 10) }
 	index := "0"
 	if indexVariable != "" {
 		index = "${" + indexVariable + ":-0}"

@@ -30,8 +30,8 @@ func (j *Job) folderIsStale() bool {
 	return true
 }
 
-// readPacked reads what a runner has written about a job: once when the job has started, and again at its end.
-func (t *Tracker) readPacked(j *Job, started *Started, hasEnded bool) {
+// readPacked finds out whether a job has started in a runner.
+func (t *Tracker) readPacked(j *Job, started *Started) {
 	if t.direct || started == nil {
 		return
 	}
@@ -42,15 +42,9 @@ func (t *Tracker) readPacked(j *Job, started *Started, hasEnded bool) {
 	if isNew && runner.Name == "" {
 		runner = readRunner(j.spec.Dir, started.ID)
 	}
-	var peak uint64
-	if runner.Name != "" && hasEnded {
-		data, _, _ := readMarker(j.spec.Dir, peakFile) // a short job has none
-		peak, _ = strconv.ParseUint(strings.TrimSpace(string(data)), 10, 40)
-	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	j.peakBytes = max(j.peakBytes, int64(peak)<<10)
 	if runner.Name == "" || j.isPacked() {
 		return
 	}

@@ -365,7 +365,7 @@ func (j *Job) noteRecord(r Record) {
 	}
 	j.evidence.record = r
 	if end := &j.verdict.Record; end.Ended && !j.isPacked() {
-		end.MaxRSSBytes, end.CPUSeconds = r.MaxRSSBytes, max(end.CPUSeconds, r.CPUSeconds)
+		end.MaxRSSBytes, end.CPUSeconds = max(end.MaxRSSBytes, r.MaxRSSBytes), max(end.CPUSeconds, r.CPUSeconds)
 		j.hasRecord = true
 	}
 }

@@ -24,8 +24,8 @@ free=
 @LANE@
 
 # load LANE and save LANE: the variables of the attempt in a lane.
-load() { eval "pid=\$pid_$1 dir=\$dir_$1 key=\$key_$1 began=\$began_$1 look=\$look_$1 peak=\$peak_$1 end=\$end_$1"; }
-save() { eval "pid_$1=\$pid dir_$1=\$dir key_$1=\$key began_$1=\$began look_$1=\$look peak_$1=\$peak end_$1=\$end"; }
+load() { eval "pid=\$pid_$1 dir=\$dir_$1 key=\$key_$1 end=\$end_$1"; }
+save() { eval "pid_$1=\$pid dir_$1=\$dir key_$1=\$key end_$1=\$end"; }
 
 # pass_on SIGNAL: some batch systems signal only the first process of a job.
 pass_on() {
@@ -57,14 +57,14 @@ take_tickets() {
 		if read_ticket "$@" && [ -e "$ticket" ] && rm "$ticket" 2>/dev/null; then
 			lane=${free%% *} free=${free#* }
 			run_attempt &
-			pid=$! began=$now look=$((now + 200)) peak=0 end=
+			pid=$! end=
 			save "$lane"
 			busy="$busy$lane "
 		fi
 	done
 }
 
-# watch_attempt LANE: ends the attempt if it is aborted, and notes its peak memory.
+# watch_attempt LANE: ends the attempt if it is aborted.
 watch_attempt() {
 	load "$1"
 	kill -s 0 "$pid" 2>/dev/null || echo "$key $1 1" >&8 # the lane was killed, unless it has reported already
@@ -76,18 +76,7 @@ watch_attempt() {
 	elif [ -n "$end" ] && [ "$now" -ge "$end" ]; then
 		signal_code KILL
 	fi
-	if [ "$now" -ge "$look" ]; then
-		look=$((now + (now - began < 3000 ? now - began : 3000)))
-		note_peak
-	fi
 	save "$1"
-}
-
-# note_peak: writes the peak memory of the largest process, in KiB. The batch system measures all attempts together.
-note_peak() {
-	find_code || return 0
-	size=$(read_leftovers status | awk '$1 == "VmHWM:" && $2 > most { most = $2 } END { printf "%.0f\n", most }')
-	[ "${size:-0}" -le "$peak" ] || { peak=$size && echo "$peak" >"$dir/peak"; }
 }
 
 # free_lane KEY LANE RESULT: handles the report of a lane. After a result other than 0, the runner ends.

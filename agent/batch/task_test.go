@@ -4,11 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 )
 
 // oneAfterAnother is a launcher of two tasks. Like srun, it reports the highest status.
@@ -51,18 +51,17 @@ func TestStatusOfTasks(t *testing.T) {
 // TestControlGroups has invented files. The names of version 2 follow the source of Slurm 26.05.
 func TestControlGroups(t *testing.T) {
 	const scope, task = "/system.slice/slurmstepd.scope/", "/step_batch/user/task_0"
-	function := regexp.MustCompile(`(?ms)^count_memory_kills\(\).*?^killed_for_memory\(\).*?^}`).FindString(wrapperText)
 	for group, want := range map[string]bool{
 		scope + "job_17" + task: true, scope + "s5K1KKYAYG5D00" + task: true,
 		scope + "job_18" + task: false, "/system.slice/sshd.service": false,
 	} {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, fstest.MapFS{
-			"self": {Data: []byte("0::" + group + "\n")}, group[1:] + "/memory.events": {Data: []byte("oom 1\noom_kill 1\n")},
+			"cgroup": {Data: []byte("0::" + group + "\n")}, group[1:] + "/memory.events": {Data: []byte("oom 1\noom_kill 1\n")},
 		}); err != nil {
 			t.Fatal(err)
 		}
-		script := strings.NewReplacer("/proc/self/cgroup", "self", "/sys/fs/cgroup", ".").Replace(function)
+		script := strings.NewReplacer("/proc/self", ".", "/sys/fs/cgroup", ".").Replace(memoryText)
 		cmd := exec.Command("sh", "-c", script+"\nkilled_for_memory")
 		cmd.Dir, cmd.Env = dir, []string{"SLURM_JOB_ID=17"}
 		if got := cmd.Run() == nil; got != want {
@@ -71,15 +70,43 @@ func TestControlGroups(t *testing.T) {
 	}
 }
 
-// TestSharedControlGroup counts a kill for memory only for the attempt that it has ended.
+// TestSharedControlGroup runs lanes in an invented control group, whose count the code raises.
 func TestSharedControlGroup(t *testing.T) {
-	rule := regexp.MustCompile(`(?ms)^kills=0$.*?^}`).FindString(wrapperText)
-	for end, want := range map[string]bool{
-		"count=2 status=137": true, "count=2 status=0": false, "count=2 status=1": false, "count=1 status=137": false,
+	defer func(d time.Duration) { stallTime = d }(stallTime)
+	stallTime = time.Second
+	t.Setenv("SLURM_JOB_ID", "17")
+	t.Setenv("CONSORT_LANE", "shared")
+
+	const (
+		computes = "i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; "
+		kill     = "echo oom_kill 2 1<>../job_17/step_batch/memory.events; "
+	)
+	for _, c := range []struct {
+		script  string
+		want    Cause
+		isNoted bool
+	}{
+		{kill + "exit 137", OutOfMemory, false},
+		{kill + computes + "exec sleep 3000", OutOfMemory, false},
+		{kill + "exit 0", Exited, true},
+		{kill + "exit 1", Exited, true},
+		{"exit 137", Exited, false},
 	} {
-		script := "CONSORT_LANE=shared count=1\ncount_memory_kills() { kills=$count; }\n" + rule + "\n" + end
-		if got := exec.Command("sh", "-c", script+"\nkilled_for_memory").Run() == nil; got != want {
-			t.Errorf("with one earlier kill and %s, the kill counts: %t, want %t", end, got, want)
+		a := newAttempt(t, nil, "sh", "-c", c.script)
+		a.RunLimit = time.Minute
+		text := strings.NewReplacer("kills /proc/self", "kills "+a.dir, "/sys/fs/cgroup", a.dir).Replace(a.script(a.dir))
+		if err := os.CopyFS(a.dir, fstest.MapFS{
+			"cgroup":                          {Data: []byte("0::/job_17/step_batch\n")},
+			"job_17/step_batch/memory.events": {Data: []byte("oom_kill 1\n")},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		_ = exec.Command("sh", "-c", text).Run() // the exit file has the status
+
+		_, err := os.Stat(filepath.Join(a.dir, limitFile))
+		if got, isNoted := a.exit(t).Cause, NodeRanOutOfMemory(a.dir); got != c.want || isNoted != c.isNoted || err == nil {
+			t.Errorf("%s: %s, noted: %t, at the run limit: %t; want %s, %t, false", c.script, got, isNoted, err == nil,
+				c.want, c.isNoted)
 		}
 	}
 }

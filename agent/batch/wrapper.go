@@ -174,7 +174,7 @@ var wrapperText string
 const wrapperEnd = "# end of the wrapper\n"
 
 // usualWrapper is the size in bytes that most wrappers do not exceed.
-const usualWrapper = 20 << 10
+const usualWrapper = 24 << 10
 
 // WriteWrapper writes the script that runs a program to the folder dir, and returns its path. It replaces an earlier
 // script. Any POSIX shell can run it. The script creates the file started, and does nothing if that exists, so that a
@@ -238,7 +238,7 @@ func (p Program) script(dir string) string {
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
 		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
-		"@SIGNALS@", signalsText+p.noticeScript(),
+		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
 	).WriteString(&text, wrapperText)
 	return text.String()

@@ -22,6 +22,7 @@ caught=
 cause=- # what ended the code, if it did not end by itself
 watcher=
 notifier=
+sampler=
 spent=0 # seconds of the run limit that are over when the code starts
 has_tasks=
 srun=@SRUN@
@@ -96,38 +97,7 @@ finish() {
 	exit "$1"
 }
 
-# count_memory_kills: sets kills to how many processes the kernel has killed because the job used too much memory. Slurm
-# gives each job a control group of its own, which counts this. Its name has the job's id, or from Slurm 26.05 its
-# SLUID: an s and 13 more characters. A runner can give each attempt a group.
-count_memory_kills() {
-	kills=0
-	[ -n "${SLURM_JOB_ID:-}${CONSORT_LANE:-}" ] || return 0
-	while IFS=: read -r _ kind group; do
-		case $group in
-		*/job_"${SLURM_JOB_ID:-}"/* | */s[0-9A-F]????????????/step_batch/* | */consort-attempt-"$job.$epoch") ;;
-		*) continue ;;
-		esac
-		case $kind in
-		memory | *,memory | memory,* | *,memory,*) counts=/sys/fs/cgroup/memory$group/memory.oom_control ;;
-		'') counts=/sys/fs/cgroup$group/memory.events ;;
-		*) continue ;;
-		esac
-		[ ! -r "$counts" ] || while read -r key count; do
-			[ "$key" != oom_kill ] || kills=$((kills + count))
-		done <"$counts"
-	done 2>/dev/null </proc/self/cgroup
-}
-
-# In a group that attempts share, a kill counts only for an attempt whose code has ended by KILL meanwhile.
-kills=0
-[ "${CONSORT_LANE:-}" != shared ] || count_memory_kills
-kills_before=$kills
-
-killed_for_memory() {
-	count_memory_kills
-	[ "$kills" -gt "$kills_before" ] && { [ "${CONSORT_LANE:-}" != shared ] || [ "$status" = 137 ]; }
-}
-
+@MEMORY@
 @LEFTOVERS@
 @SIGNALS@
 cd "$workdir" || finish 126 workdir
@@ -139,20 +109,6 @@ command : >>"$stderr" || finish 126 stderr
 signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
 end_code() { signal_group "$1"; }
 
-# limit_candidates: a look at all processes of a node can cost more than a short code. Its processes have the numbers
-# between the wrapper's and the newest one. Numbers are used again, but not all of them within a second.
-limit_candidates() {
-	read_clock && [ "$now" -lt $((began + 100)) ] && read -r _ _ _ _ newest </proc/loadavg &&
-		[ "$newest" -gt "$$" ] && [ "$newest" -lt $(($$ + 300)) ] || return 0
-	candidates=
-	while [ "$newest" -gt "$$" ]; do
-		[ ! -e "/proc/$newest" ] || candidates="$candidates /proc/$newest"
-		newest=$((newest - 1))
-	done
-} 2>/dev/null
-began=0
-[ ! -r /proc/uptime ] || { read_clock && began=$now; }
-
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
@@ -160,22 +116,22 @@ began=0
 pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
+@WATCH@
 await_code
+[ -z "$sampler" ] || kill "$sampler" 2>/dev/null
 [ -z "$notifier" ] || kill "$notifier" 2>/dev/null
 [ -z "$has_tasks" ] || read_task_status
 
 in_time=yes
 [ ! -e "$dir/limit" ] || in_time=
-[ "$began" = 0 ] || limit_candidates
 if has_leftovers; then
-	candidates='/proc/[0-9]*'
 	command : >"$dir/leftovers"
 	end_leftovers "$dir/leftovers"
 fi
 [ -z "$watcher" ] || kill "$watcher" 2>/dev/null
 [ -z "$notifier" ] || ask_about_preemption
 
-! killed_for_memory || cause=out-of-memory
 [ -n "$in_time" ] || cause=run-limit
+! killed_for_memory || cause=out-of-memory
 finish "$status"
 # end of the wrapper

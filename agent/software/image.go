@@ -106,8 +106,13 @@ func checkMountPoints(c policy.Software) error {
 // An image has gigabytes, so each version of it is read once.
 var (
 	hashing      singleflight.Group
-	knownDigests sync.Map
+	knownDigests sync.Map // of knownDigest
 )
+
+type knownDigest struct {
+	path, digest string
+	stamp        [sha256.Size]byte // of a folder, before it was read; see look
+}
 
 // checkImageFiles compares the digest of an image of Apptainer with the pinned one. It returns the check for the
 // compute node.
@@ -134,21 +139,22 @@ func digestOf(ctx context.Context, path string) (string, *unix.Stat_t, error) {
 	}
 	version := fmt.Sprint(path, " ", info.Ino, info.Size, info.Ctim)
 	if known, ok := knownDigests.Load(version); ok {
-		return known.(string), info, nil
+		return known.(knownDigest).digest, info, nil
 	}
 
 	result := hashing.DoChan(version, func() (any, error) {
-		write := writeFile
+		write, known := writeFile, knownDigest{path: path}
 		if isFolder(info) {
-			write = writeFolder
+			before, _ := lookAt(path) // writeFolder meets the same error
+			write, known.stamp = writeFolder, before.stamp
 		}
 		h := sha256.New()
 		if err := write(h, path); err != nil {
 			return "", fmt.Errorf("read the image %s: %w", path, err)
 		}
-		digest := fmt.Sprintf("sha256:%x", h.Sum(nil))
-		knownDigests.Store(version, digest)
-		return digest, nil
+		known.digest = fmt.Sprintf("sha256:%x", h.Sum(nil))
+		knownDigests.Store(version, known)
+		return known.digest, nil
 	})
 	select {
 	case r := <-result:

@@ -201,8 +201,8 @@ func (s *Service) viewLocal(fn func(*state.View) error) error {
 
 // propose proposes a command about an attempt for its site, and returns the job's phase.
 func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (siteapi.Answer, error) {
-	if report, ok := body.(interface{ GetFacts() *command.Facts }); ok && s.cfg.State.Level() < command.LevelFolders {
-		moveNotesToReason(report.GetFacts())
+	if report, ok := body.(interface{ GetFacts() *command.Facts }); ok {
+		fitToLevel(report.GetFacts(), s.cfg.State.Level())
 	}
 	result, err := command.Do(ctx, s.cfg.Log, command.New(command.PrincipalSite+a.Site, body))
 	if errors.Is(err, command.ErrNotFound) {

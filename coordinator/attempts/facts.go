@@ -61,6 +61,8 @@ func facts(f siteapi.Facts) *command.Facts {
 			CpuSeconds:  f.Usage.CPUSeconds,
 			WallSeconds: f.Usage.WallSeconds,
 			MaxRssBytes: f.Usage.MaxRSSBytes,
+
+			NodeMemoryBytes: f.Usage.NodeMemoryBytes,
 		}
 	}
 	for _, l := range f.Logs { // which checkLogs has checked
@@ -75,10 +77,13 @@ func facts(f siteapi.Facts) *command.Facts {
 	return c
 }
 
-// moveNotesToReason keeps the beginning of the notes in a cluster whose feature level has no place for them.
-func moveNotesToReason(f *command.Facts) {
-	if len(f.GetNotes()) > 0 {
+// fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
+func fitToLevel(f *command.Facts, level uint32) {
+	if level < command.LevelFolders && len(f.GetNotes()) > 0 {
 		f.Reason, f.Notes = command.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
+	}
+	if level < command.LevelThirdRelease && f.GetUsage() != nil {
+		f.Usage.NodeMemoryBytes = 0
 	}
 }
 

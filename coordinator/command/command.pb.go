@@ -5469,12 +5469,13 @@ func (x *ReturnLease) GetHold() bool {
 
 // Usage is what an attempt consumed, as far as the site can measure it.
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	CpuSeconds    float64                `protobuf:"fixed64,1,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
-	WallSeconds   float64                `protobuf:"fixed64,2,opt,name=wall_seconds,json=wallSeconds,proto3" json:"wall_seconds,omitempty"`
-	MaxRssBytes   int64                  `protobuf:"varint,3,opt,name=max_rss_bytes,json=maxRssBytes,proto3" json:"max_rss_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	CpuSeconds      float64                `protobuf:"fixed64,1,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	WallSeconds     float64                `protobuf:"fixed64,2,opt,name=wall_seconds,json=wallSeconds,proto3" json:"wall_seconds,omitempty"`
+	MaxRssBytes     int64                  `protobuf:"varint,3,opt,name=max_rss_bytes,json=maxRssBytes,proto3" json:"max_rss_bytes,omitempty"`               // of the largest process or task
+	NodeMemoryBytes int64                  `protobuf:"varint,560,opt,name=node_memory_bytes,json=nodeMemoryBytes,proto3" json:"node_memory_bytes,omitempty"` // peak of all processes on the first node; from level 12
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
@@ -5524,6 +5525,13 @@ func (x *Usage) GetWallSeconds() float64 {
 func (x *Usage) GetMaxRssBytes() int64 {
 	if x != nil {
 		return x.MaxRssBytes
+	}
+	return 0
+}
+
+func (x *Usage) GetNodeMemoryBytes() int64 {
+	if x != nil {
+		return x.NodeMemoryBytes
 	}
 	return 0
 }
@@ -11585,12 +11593,13 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04hold\x18\x05 \x01(\bR\x04hold\"o\n" +
+	"\x04hold\x18\x05 \x01(\bR\x04hold\"\x9c\x01\n" +
 	"\x05Usage\x12\x1f\n" +
 	"\vcpu_seconds\x18\x01 \x01(\x01R\n" +
 	"cpuSeconds\x12!\n" +
 	"\fwall_seconds\x18\x02 \x01(\x01R\vwallSeconds\x12\"\n" +
-	"\rmax_rss_bytes\x18\x03 \x01(\x03R\vmaxRssBytes\"f\n" +
+	"\rmax_rss_bytes\x18\x03 \x01(\x03R\vmaxRssBytes\x12+\n" +
+	"\x11node_memory_bytes\x18\xb0\x04 \x01(\x03R\x0fnodeMemoryBytes\"f\n" +
 	"\aLogFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\tR\x06sha256\x12\x12\n" +

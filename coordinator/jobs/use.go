@@ -30,7 +30,7 @@ type Use struct {
 	Cores, Memory, Time Comparison
 }
 
-// Comparison compares one resource. Its values are cores, bytes of the largest process, or seconds. They are 0 if the
+// Comparison compares one resource. Its values are cores, bytes on one node, or seconds. They are 0 if the
 // sites measured nothing.
 type Comparison struct {
 	Asked  float64 // median; 0 for a run limit means none
@@ -112,7 +112,7 @@ func readUse(v *state.View, completed []*state.Job) ([]usedJob, error) {
 		measured := a.Facts.GetUsage()
 		job := usedJob{
 			asked: shape.Resources(spec.ResourcesWith(a.RaisedMemory)), runLimit: j.RunLimitSeconds,
-			memory: measured.GetMaxRssBytes(), seconds: measured.GetWallSeconds(),
+			memory: max(measured.GetNodeMemoryBytes(), measured.GetMaxRssBytes()), seconds: measured.GetWallSeconds(),
 		}
 		if job.seconds > 0 {
 			job.cores = measured.GetCpuSeconds() / job.seconds
@@ -136,7 +136,7 @@ func compareUse(used []usedJob, overLimit int, limits *definition.Limits) *Use {
 	if n := max(1, math.Ceil(cores-0.1), float64(limits.Cores.Min)); !isMulti && use.Cores.isClear(cores, n) {
 		use.Cores.Advice = fmt.Sprintf("Ask for %.0f instead of %.0f cores: no job used more.", n, use.Cores.Asked)
 	}
-	// With several processes, the largest one does not show how much all need.
+	// With several processes, samples can miss the peak, and old agents measure only the largest process.
 	isMulti = isMulti || cores > 1.1
 	size := max(roundSize(int64(memory*1.5)), int64(limits.Memory.Min))
 	if !isMulti && use.Memory.isClear(memory, float64(size)) {

@@ -69,7 +69,9 @@ type Software struct {
 type Usage struct {
 	CPUSeconds  float64 `json:"cpuSeconds,omitempty"`
 	WallSeconds float64 `json:"wallSeconds,omitempty"`
-	MaxRSSBytes int64   `json:"maxRssBytes,omitempty"`
+	MaxRSSBytes int64   `json:"maxRssBytes,omitempty"` // of the largest process or task
+
+	NodeMemoryBytes int64 `json:"nodeMemoryBytes,omitempty"` // peak of all processes on the first node
 }
 
 // Transfer is one download of inputs or upload of outputs.

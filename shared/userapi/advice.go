@@ -11,7 +11,7 @@ type ResourceAdvice struct {
 	AllUsers bool        `json:"allUsers"` // false: only the jobs of the caller
 	Jobs     int         `json:"jobs"`     // that completed, at most 200
 	Cores    ResourceUse `json:"cores"`    // that were busy on average
-	Memory   ResourceUse `json:"memory"`   // in bytes: asked on one node, used by the largest process
+	Memory   ResourceUse `json:"memory"`   // in bytes: on one node; of the largest process, if not all were measured
 	RunTime  ResourceUse `json:"runTime"`  // in seconds; asked is the run limit, 0 for none
 }
 

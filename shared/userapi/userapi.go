@@ -216,8 +216,11 @@ type Attempt struct {
 	Error       *Error    `json:"error,omitempty"`
 	CPUSeconds  float64   `json:"cpuSeconds,omitempty"`  // of all cores together
 	WallSeconds float64   `json:"wallSeconds,omitempty"` // how long the code ran
-	MaxRSSBytes int64     `json:"maxRssBytes,omitempty"` // peak memory of the largest process
+	MaxRSSBytes int64     `json:"maxRssBytes,omitempty"` // peak memory of the largest process or task
 	MemoryBytes int64     `json:"memoryBytes,omitempty"` // per node, that was reserved for it
+
+	// NodeMemoryBytes is the peak memory of all processes on the first node. It is missing if the site has not measured it.
+	NodeMemoryBytes int64 `json:"nodeMemoryBytes,omitempty"`
 
 	Logs []StoredLog `json:"logs,omitempty"` // when the attempt has ended
 

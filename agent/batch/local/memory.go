@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -9,11 +10,14 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"consort/agent/batch"
 )
 
 const (
-	firstSample   = 50 * time.Millisecond // after the start of the job; the pause doubles up to longestSample
-	longestSample = time.Minute
+	firstSample   = 50 * time.Millisecond // after the start of the job
+	longestSample = 30 * time.Second
+	costlySample  = 8 << 30 // bytes from which the kernel needs noticeable time to count them
 )
 
 // memory measures the peak memory of a job's largest process, in bytes.
@@ -23,12 +27,15 @@ const (
 type memory struct {
 	inherited int64        // peak memory of the agent when it started the job
 	sampled   atomic.Int64 // peak memory of the job's processes while they ran
+
+	total, cpuTicks atomic.Int64 // the highest samples of all processes together
 }
 
 // trackMemory samples the memory of the job's processes until the job has ended.
 func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 	p.memory.sampled.Store(peakOf(strconv.Itoa(p.pid))) // for a job that ends before the first pause does
-	for pause := firstSample; ; pause = min(2*pause, longestSample) {
+	began := time.Now()
+	for pause := firstSample; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -36,7 +43,30 @@ func (p *process) trackMemory(ctx context.Context, gone <-chan struct{}) {
 			return
 		case <-time.After(pause):
 		}
-		p.memory.sampled.Store(max(p.memory.sampled.Load(), largestPeak(p.pid)))
+
+		sampledAt := time.Now()
+		p.takeSample()
+		pause = min(2*pause, max(time.Second, time.Since(began)/10), longestSample)
+		if p.memory.total.Load() > costlySample {
+			pause += 30 * time.Since(sampledAt)
+		}
+	}
+}
+
+func (p *process) takeSample() {
+	var s sample
+	s.addTree(p.pid)
+	p.memory.sampled.Store(max(p.memory.sampled.Load(), s.largest))
+	p.memory.total.Store(max(p.memory.total.Load(), s.total))
+	p.memory.cpuTicks.Store(max(p.memory.cpuTicks.Load(), s.cpuTicks))
+}
+
+// samples returns what is known of an ended job.
+func (p *process) samples(usage *syscall.Rusage) batch.Samples {
+	return batch.Samples{
+		LargestBytes: p.peak(usage),
+		TotalBytes:   p.memory.total.Load(),
+		CPUSeconds:   (time.Duration(p.memory.cpuTicks.Load()) * tick).Seconds(),
 	}
 }
 
@@ -49,26 +79,34 @@ func (p *process) peak(usage *syscall.Rusage) int64 {
 	return p.memory.sampled.Load()
 }
 
-// largestPeak returns the highest peak memory of a process and its descendants.
-func largestPeak(pid int) int64 {
+// sample is one look at the processes of a job.
+type sample struct{ largest, total, cpuTicks int64 }
+
+// addTree adds a process and its descendants. Pss counts a page that they share only once.
+func (s *sample) addTree(pid int) {
 	dir := strconv.Itoa(pid)
-	most := peakOf(dir)
-	tasks, _ := os.ReadDir(filepath.Join("/proc", dir, "task")) // it may have ended
+	st, _ := readStat(pid) // it may have ended
+	s.largest, s.cpuTicks = max(s.largest, peakOf(dir)), s.cpuTicks+st.cpuTicks
+	s.total += cmp.Or(readSize(dir, "smaps_rollup", "Pss"), readSize(dir, "status", "VmRSS"))
+
+	tasks, _ := os.ReadDir(filepath.Join("/proc", dir, "task"))
 	for _, task := range tasks {
 		children, _ := os.ReadFile(filepath.Join("/proc", dir, "task", task.Name(), "children"))
 		for _, child := range strings.Fields(string(children)) {
 			if n, err := strconv.Atoi(child); err == nil {
-				most = max(most, largestPeak(n))
+				s.addTree(n)
 			}
 		}
 	}
-	return most
 }
 
 // peakOf returns the peak memory of one process, named as in /proc, or 0 if it has ended.
-func peakOf(process string) int64 {
-	data, _ := os.ReadFile(filepath.Join("/proc", process, "status"))
-	_, line, _ := strings.Cut(string(data), "\nVmHWM:")
+func peakOf(process string) int64 { return readSize(process, "status", "VmHWM") }
+
+// readSize returns the bytes in a line of a file of a process.
+func readSize(process, file, key string) int64 {
+	data, _ := os.ReadFile(filepath.Join("/proc", process, file))
+	_, line, _ := strings.Cut(string(data), "\n"+key+":")
 	line, _, _ = strings.Cut(line, " kB")
 	kib, _ := strconv.ParseInt(strings.TrimSpace(line), 10, 64) // 0 if there is no such line
 	return kib << 10

@@ -24,6 +24,7 @@ type stat struct {
 	pid, parent, group, session int
 	zombie                      bool
 	ticks                       uint64 // start of the process, in clock ticks since the boot
+	cpuTicks                    int64  // of the process, and of the children for which it has waited
 }
 
 var errStat = errors.New("not a line of /proc/PID/stat")
@@ -60,6 +61,10 @@ func parseStat(data []byte) (st stat, err error) {
 	}
 	if st.ticks, err = strconv.ParseUint(fields[19], 10, 64); err != nil { // field 22
 		return stat{}, errStat
+	}
+	for _, text := range fields[11:15] {
+		n, _ := strconv.ParseInt(text, 10, 64) // a job does not depend on its CPU time
+		st.cpuTicks += n
 	}
 	return st, nil
 }

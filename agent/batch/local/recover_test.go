@@ -371,10 +371,10 @@ func TestWithoutPidfd(t *testing.T) {
 func TestParseStat(t *testing.T) {
 	tail := " S 1 345 345 0 -1 4194560 1 2 3 4 5 6 7 8 20 0 1 0 98765 1 2 3"
 	for line, want := range map[string]stat{
-		"345 (sh)" + tail:          {345, 1, 345, 345, false, 98765},
-		"345 (a) Z 9 9 (b)" + tail: {345, 1, 345, 345, false, 98765},
-		"345 (\n\x00)" + tail:      {345, 1, 345, 345, false, 98765},
-		"345 (sh) Z" + tail[2:]:    {345, 1, 345, 345, true, 98765},
+		"345 (sh)" + tail:          {345, 1, 345, 345, false, 98765, 26},
+		"345 (a) Z 9 9 (b)" + tail: {345, 1, 345, 345, false, 98765, 26},
+		"345 (\n\x00)" + tail:      {345, 1, 345, 345, false, 98765, 26},
+		"345 (sh) Z" + tail[2:]:    {345, 1, 345, 345, true, 98765, 26},
 		"":                         {}, "345": {}, "345 (sh)": {}, "(sh)" + tail: {}, "x (sh)" + tail: {},
 		"345 )sh(" + tail: {}, "345 (sh) S 1 2": {},
 	} {

@@ -111,7 +111,7 @@ func (s *System) finish(j *job, p *process) {
 
 	s.strays.add(markOf(j.Spec))
 	a := accountingOf(&r, s.boot)
-	a.MaxRSSBytes = p.peak(usage)
+	p.samples(usage).AddTo(&a)
 	if a.Cause == batch.Unknown {
 		a.Signal = p.signal(status)
 	}

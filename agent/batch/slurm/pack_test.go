@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"consort/agent/batch"
 	"consort/agent/batch/batchtest"
@@ -29,13 +30,15 @@ const (
 	runsLong  = "echo up; exec sleep 600"
 	waitsToGo = "echo up; while [ ! -e ../go ]; do sleep 0.1; done"
 	usesMuch  = "exec tail /dev/zero"
+	// losesWorker waits for a process that was killed, as a pool of Python does.
+	losesWorker = "i=0; while [ $i -lt 100000 ]; do i=$((i+1)); done; tail /dev/zero; exec sleep 3000"
 )
 
 func TestPacking(t *testing.T) {
 	t.Parallel()
 	tests := map[string]func(*testing.T, packSite){
 		"RunnerDies": runnerDies, "Restart": restartWithoutPacking, "Memory": killForMemory, "WholeNode": wholeNode,
-		"Refused": refusedRunners, "Lone": loneJob,
+		"Refused": refusedRunners, "Lone": loneJob, "IdleAfterKill": idleAfterKill, "Steps": steps,
 	}
 	cluster := slurmtest.Start(t, slurmtest.Options{
 		Nodes: len(tests), Cores: 2, NoAccounting: true,
@@ -119,16 +122,50 @@ func killForMemory(t *testing.T, s packSite) {
 	jobs[2].WaitEnd(batch.Exited)
 }
 
+// withSlurm returns jobs that can call srun.
+func (s packSite) withSlurm(t *testing.T, scripts ...string) []batch.Spec {
+	specs := s.specs(scripts...)
+	for i, script := range scripts {
+		own := batchtest.NewSpecWith(t, s.work, slurm.Variables, "export SLURM_CONF="+s.cluster.ConfFile+"; "+script)
+		own.Resources, own.RunLimit, own.Placement = specs[i].Resources, time.Hour/2, specs[i].Placement
+		specs[i] = own
+	}
+	return specs
+}
+
+// idleAfterKill: the test would fail before any of these jobs reaches its run limit.
+func idleAfterKill(t *testing.T, s packSite) {
+	s.cluster.NeedCgroups(t)
+	scripts := []string{losesWorker, "srun sh -c '" + losesWorker + "'", "srun tail /dev/zero; true"}
+	for i, j := range s.SubmitAll(s.withSlurm(t, scripts...)...) {
+		if r := j.WaitEnd(batch.OutOfMemory); r.NodeMemoryBytes < 64<<20 {
+			t.Errorf("%s: used %d KiB, want at least the 64 MiB that it had", scripts[i], r.NodeMemoryBytes>>10)
+		}
+	}
+}
+
+// steps: the tasks of srun are no descendants of the wrapper.
+func steps(t *testing.T, s packSite) {
+	const task = `{ head -c 20m /dev/zero; until awk "\$2 < 20480 || \$4 == 0 { exit 1 }" ../usage; do sleep 0.1; done; }`
+	script := "srun sh -c '" + task + " | tail -c 20m >/dev/null'"
+	for _, j := range s.SubmitAll(s.withSlurm(t, script, script)...) {
+		if r := j.WaitEnd(batch.Exited); !r.Succeeded() || r.CPUSeconds != 0 || r.NodeMemoryBytes < 20<<20 {
+			t.Errorf("got %+v, want a success with at least 20 MiB, and no CPU time without an accounting", r)
+		}
+	}
+}
+
 func wholeNode(t *testing.T, s packSite) {
 	s.cluster.NeedCgroups(t)
 	const cpus = "grep Cpus_allowed_list /proc/self/status; "
-	specs := s.specs(cpus+waitsToGo+"; until [ -s ../peak ]; do sleep 0.1; done", cpus+runsLong,
+	const group = "cat /proc/self/cgroup; "
+	specs := s.specs(cpus+group+waitsToGo+"; until [ -s ../usage ]; do sleep 0.1; done", cpus+runsLong,
 		usesMuch, "kill -s KILL 0", "true")
 	for i := range specs {
 		specs[i].Resources.Cores, specs[i].Placement.Partition = 1, "whole"
 	}
 	jobs := s.SubmitAll(specs...)
-	if a, b := jobs[0].Output("up"), jobs[1].Output("up"); a == b && runtime.NumCPU() > 1 {
+	if a, b := jobs[0].Output("up"), jobs[1].Output("up"); strings.HasPrefix(a, strings.TrimSuffix(b, "up\n")) && runtime.NumCPU() > 1 {
 		t.Errorf("two jobs side by side have the same cores: %q", a)
 	}
 
@@ -141,6 +178,9 @@ func wholeNode(t *testing.T, s packSite) {
 	letGo(t, specs[0])
 	if r := jobs[0].WaitEnd(batch.Exited); !r.Succeeded() || r.MaxRSSBytes == 0 || r.MaxRSSBytes > 10<<20 {
 		t.Errorf("the job next to them: %+v, want a success with its own small peak of memory", r)
+	}
+	if isShared := !strings.Contains(jobs[0].Output("up"), "consort-attempt-"); batch.NodeRanOutOfMemory(specs[0].Dir) != isShared {
+		t.Errorf("the job next to the kill is warned: %v, want %v", !isShared, isShared)
 	}
 }
 

@@ -65,5 +65,9 @@ func (a *App) printAdvice(r *userapi.ResourceAdvice) error {
 	if err != nil {
 		return err
 	}
-	return a.printLines(r.Cores.Advice, r.Memory.Advice, r.RunTime.Advice)
+	counted := ""
+	if r.Memory.Most > 0 {
+		counted = "Memory counts all processes on a node, or the largest process where a site has measured only that."
+	}
+	return a.printLines(counted, r.Cores.Advice, r.Memory.Advice, r.RunTime.Advice)
 }

@@ -32,7 +32,7 @@ func resourceRows(j *userapi.Job) [][]string {
 	rows := [][]string{
 		{"wall time", limit, secondsText(used.EarlierSeconds + used.WallSeconds)},
 		{"cores", strconv.Itoa(asked.Tasks * asked.Cores), coresText(&used)},
-		{"memory", memory, sizeText(used.MaxRSSBytes)},
+		{"memory", memory, usedMemoryText(&used)},
 		{"nodes", strconv.Itoa(asked.Nodes), used.Node},
 	}
 	if asked.Tasks > 1 {
@@ -50,9 +50,17 @@ func memoryRows(j *userapi.Job) (rows [][]string) {
 		return nil
 	}
 	for _, t := range j.Attempts {
-		rows = append(rows, []string{strconv.FormatUint(t.Epoch, 10), sizeText(t.MemoryBytes), sizeText(t.MaxRSSBytes)})
+		rows = append(rows, []string{strconv.FormatUint(t.Epoch, 10), sizeText(t.MemoryBytes), usedMemoryText(&t)})
 	}
 	return rows
+}
+
+// usedMemoryText says what it counts, unless that is all that was asked for.
+func usedMemoryText(t *userapi.Attempt) string {
+	if t.NodeMemoryBytes == 0 && t.MaxRSSBytes > 0 {
+		return sizeText(t.MaxRSSBytes) + " (largest process or task)"
+	}
+	return sizeText(t.NodeMemoryBytes)
 }
 
 // moreMemoryText is empty if the code decides.

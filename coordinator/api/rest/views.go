@@ -103,7 +103,7 @@ func attemptView(a *state.Attempt, stages []state.Stage) userapi.Attempt {
 		Leased: timeOf(a.LeasedUs), Staged: timeOf(f.GetStagedUs()), Submitted: timeOf(f.GetSubmittedUs()),
 		Running: timeOf(a.RunningUs), Closed: timeOf(a.ClosedUs),
 		CPUSeconds: f.GetUsage().GetCpuSeconds(), WallSeconds: f.GetUsage().GetWallSeconds(),
-		MaxRSSBytes: f.GetUsage().GetMaxRssBytes(),
+		MaxRSSBytes: f.GetUsage().GetMaxRssBytes(), NodeMemoryBytes: f.GetUsage().GetNodeMemoryBytes(),
 
 		Part: int(a.Part), Continues: a.Continues, EarlierSeconds: float64(a.EarlierPartsMs) / 1000,
 		Checkpoint: checkpointView(a.Checkpoint),

@@ -69,11 +69,13 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 		f.TimeLimit = page.Duration(time.Duration(d.RunLimitSeconds) * time.Second)
 	}
 	if used := d.Attempt.GetFacts(); used != nil {
-		if used.Usage != nil {
+		if used.Usage.GetCpuSeconds() > 0 {
 			f.CPUTime = page.Duration(time.Duration(used.Usage.CpuSeconds * float64(time.Second)))
 		}
-		if used.Usage.GetMaxRssBytes() > 0 {
-			f.Memory = page.Bytes(used.Usage.MaxRssBytes)
+		if used.Usage.GetNodeMemoryBytes() > 0 {
+			f.Memory = page.Bytes(used.Usage.NodeMemoryBytes)
+		} else if used.Usage.GetMaxRssBytes() > 0 {
+			f.Memory = page.Bytes(used.Usage.MaxRssBytes) + " (largest process or task)"
 		}
 		f.BatchJob = used.BatchSystem
 		if f.BatchJob != "local" { // there, the id says nothing

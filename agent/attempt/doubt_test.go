@@ -1,0 +1,38 @@
+package attempt
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"consort/agent/batch"
+	"consort/shared/definition"
+)
+
+// TestEndInDoubt: squeue has failed on the node, and the code ends with 0 both after saving and after finishing.
+func TestEndInDoubt(t *testing.T) {
+	d := &definition.Definition{
+		Run:        definition.Run{Exit: definition.Exit{OK: []int{0}}},
+		Checkpoint: &definition.Checkpoint{Signal: "TERM", Files: []string{"state"}},
+	}
+	for name, c := range map[string]struct {
+		usage, file    string
+		fails, isNoted bool
+	}{
+		"a step has saved": {"1 1 1 1\n", "state", true, false},
+		"no step was seen": {"1 1 1 0\n", "state", false, true},
+		"nothing is saved": {"1 1 1 1\n", "other", false, false},
+	} {
+		a := newAttempt(t)
+		write(t, a.dir.metaFile(batch.StartedFile), "consort-started 1\njob j1\nepoch 1\nid 7\nhost n1\npid 5\nboot -\ndone\n")
+		write(t, a.dir.metaFile("unanswered"), "")
+		write(t, a.dir.metaFile("usage"), c.usage)
+		write(t, filepath.Join(a.dir.work(), c.file), "saved")
+
+		err := a.failureOf(batch.Record{Ended: true, Cause: batch.Exited}, d)
+		isNoted := strings.Contains(strings.Join(a.facts().Notes, ""), "squeue has failed")
+		if (err != nil) != c.fails || isNoted != c.isNoted {
+			t.Errorf("%s: got %v and the notes %q; want a failure: %v, a note: %v", name, err, a.facts().Notes, c.fails, c.isNoted)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package batch
+
+import (
+	_ "embed"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"consort/shared/failpoint"
+)
+
+const (
+	// usageFile has the highest values of the wrapper's samples, in one line: KiB of the largest process, KiB of all
+	// processes, ticks of CPU time, and 1 if srun was among the processes.
+	usageFile = "usage"
+	// nodeMemoryFile exists if a process was killed for memory, and it is not known to which lane of a runner it belonged.
+	nodeMemoryFile = "node-memory"
+)
+
+// stallTime is how long a code in such a lane may be idle after the kill. Tests shorten it.
+var stallTime = failpoint.Shorten(time.Minute)
+
+//go:embed memory.sh
+var memoryText string
+
+//go:embed watch.sh
+var watchText string
+
+// watchScript returns the part of the wrapper that watches the running code. Package local does that itself.
+func (p Program) watchScript() string {
+	if p.HasLocalEnvironment {
+		return ""
+	}
+	return strings.NewReplacer("@STALL@", ticks(stallTime), "@GRACE@", fmt.Sprint(wholeSeconds(killGrace))).
+		Replace(watchText)
+}
+
+// ticks returns a duration in the unit of the scripts, 10 ms.
+func ticks(d time.Duration) string { return fmt.Sprint(d.Milliseconds() / 10) }
+
+// Samples are the highest values that were seen of a code's processes on its first node. They are zero for a short code.
+type Samples struct {
+	LargestBytes int64   // peak memory of the largest process
+	TotalBytes   int64   // memory of all processes together
+	CPUSeconds   float64 // of the processes and of the children for which they have waited
+	HasSteps     bool    // the code has called srun, whose tasks are no descendants of the wrapper
+}
+
+// ReadSamples returns the samples of the wrapper in an attempt's folder.
+func ReadSamples(dir string) Samples {
+	data, _, _ := readMarker(dir, usageFile) // a short code has none
+	var largest, total, cpu, steps int64
+	_, err := fmt.Sscanf(string(data), "%d %d %d %d\n", &largest, &total, &cpu, &steps)
+	if err != nil || min(largest, total, cpu) < 0 || max(largest, total, cpu) > 1<<48 {
+		return Samples{}
+	}
+	return Samples{LargestBytes: largest << 10, TotalBytes: total << 10, CPUSeconds: float64(cpu) / 100, HasSteps: steps > 0}
+}
+
+// AddTo completes the record of an ended job. Its CPU time lacks the processes that were killed with their parents.
+func (s Samples) AddTo(r *Record) {
+	r.MaxRSSBytes, r.CPUSeconds = max(r.MaxRSSBytes, s.LargestBytes), max(r.CPUSeconds, s.CPUSeconds)
+	if s.TotalBytes > 0 {
+		r.NodeMemoryBytes = max(s.TotalBytes, s.LargestBytes)
+	}
+}
+
+// NodeRanOutOfMemory reports whether a process of this attempt, or of another one in its runner, was killed for memory.
+func NodeRanOutOfMemory(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, nodeMemoryFile))
+	return err == nil
+}

@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"consort/agent/agenttest"
+	"consort/shared/siteapi"
+	"consort/shared/testenv"
+)
+
+// TestDataFileChanges: the job has a link to the site's file, whose hash was taken before the job.
+func TestDataFileChanges(t *testing.T) {
+	testenv.Need(t, "bwrap") // without a sandbox, the job gets a copy of a file that its account can change
+	w, data := newWorld(t), t.TempDir()
+	more := fmt.Sprintf("[[data]]\nurl = 'https://a.example/'\npath = %q\n", data)
+	if err := os.WriteFile(w.cfg.Policy, []byte(agenttest.AllowCode+more), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+
+	for content, wantNote := range map[string]bool{"old": false, "new": true} {
+		file := filepath.Join(data, content+".txt")
+		if err := os.WriteFile(file, []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		lease := w.c.Lease(agenttest.Code(`until [ "$(stat -Lc %Y data.txt)" = 1 ]; do sleep 0.05; done; cp data.txt answer.txt`))
+		lease.Inputs = []siteapi.Input{{Name: "data", URL: "https://a.example/" + content + ".txt"}}
+		ref := w.c.Queue(lease)
+		w.c.WaitPhase(ref, "EXECUTING")
+		if err := errors.Join(os.WriteFile(file, []byte(content), 0), os.Chtimes(file, time.Time{}, time.Unix(1, 0))); err != nil {
+			t.Fatal(err)
+		}
+
+		notes := strings.Join(w.c.WaitPhase(ref, "COMPLETED").Facts.Notes, "\n")
+		if strings.Contains(notes, "have changed while the job waited or ran") != wantNote {
+			t.Errorf(`the file was written again, "old" as %q: the notes are %q; want one: %v`, content, notes, wantNote)
+		}
+	}
+}
