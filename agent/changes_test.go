@@ -32,7 +32,7 @@ func TestDataFileChanges(t *testing.T) {
 		lease := w.c.Lease(agenttest.Code(`until [ "$(stat -Lc %Y data.txt)" = 1 ]; do sleep 0.05; done; cp data.txt answer.txt`))
 		lease.Inputs = []siteapi.Input{{Name: "data", URL: "https://a.example/" + content + ".txt"}}
 		ref := w.c.Queue(lease)
-		w.c.WaitPhase(ref, "EXECUTING")
+		w.c.Wait(ref, "the start", func(j agenttest.Job) bool { return j.Phase == "EXECUTING" })
 		if err := errors.Join(os.WriteFile(file, []byte(content), 0), os.Chtimes(file, time.Time{}, time.Unix(1, 0))); err != nil {
 			t.Fatal(err)
 		}
