@@ -52,15 +52,7 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	start := time.Now()
 	done := make(chan error, 1)
 	l.requests <- storeRequest{logs, done} // never blocks: the request before is done
-	timer := time.NewTimer(l.timeout)
-	defer timer.Stop()
-	var err error
-	select {
-	case err = <-done:
-	case <-timer.C:
-		err = fmt.Errorf("the disk did not finish within %v", l.timeout)
-	}
-	if err != nil {
+	if err := l.waitForDisk(done); err != nil {
 		return l.failAllWrites(fmt.Errorf("write Raft log: %w", err))
 	}
 
@@ -73,6 +65,23 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	l.written(bytes, time.Since(start))
 	return nil
+}
+
+// waitForDisk returns the result of a write. It counts ticks instead of reading the clock: a process that was paused,
+// for example with its virtual machine, gets one tick for the whole pause.
+func (l *logStore) waitForDisk(done <-chan error) error {
+	const ticks = 20
+	ticker := time.NewTicker(l.timeout / ticks)
+	defer ticker.Stop()
+
+	for range ticks {
+		select {
+		case err := <-done:
+			return err
+		case <-ticker.C:
+		}
+	}
+	return fmt.Errorf("the disk did not finish within %v", l.timeout)
 }
 
 // DeleteRange removes entries at one end of the log.

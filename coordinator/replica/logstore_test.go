@@ -2,12 +2,16 @@ package replica
 
 import (
 	"errors"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"consort/shared/testenv"
 )
 
 // slowStore is a log on a disk that can hang and fail.
@@ -68,5 +72,37 @@ func TestLogStore(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// pausedStore is a log whose process is stopped during each write, for longer than a write may take.
+type pausedStore struct{ *raft.InmemStore }
+
+func (s pausedStore) StoreLogs(logs []*raft.Log) error {
+	// The write ends after the timers that became due in the pause.
+	pause := exec.Command("sh", "-c", "kill -STOP $PPID && sleep 11 && kill -CONT $PPID && sleep 0.2")
+	return errors.Join(pause.Run(), s.InmemStore.StoreLogs(logs))
+}
+
+// TestPauseIsNoTimeOfTheDisk runs in a process of its own, so that no other test is paused.
+func TestPauseIsNoTimeOfTheDisk(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	const inChild = "CONSORT_TEST_PAUSED"
+	if os.Getenv(inChild) == "" {
+		child := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), inChild+"=1")
+		if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
+			t.Errorf("the paused process must pass, but ended with %v:\n%s", err, out)
+		}
+		return
+	}
+
+	var took time.Duration
+	l := newLogStore(pausedStore{raft.NewInmemStore()}, 10*time.Second,
+		func(_ int64, d time.Duration) { took = d }, func(error) {})
+	defer l.close()
+	if err := l.StoreLog(&raft.Log{Index: 1}); err != nil || took < 11*time.Second {
+		t.Errorf("a write during a pause of 11 s: got %v after %v, want no error", err, took)
 	}
 }
