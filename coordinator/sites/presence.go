@@ -33,7 +33,8 @@ type Presence struct {
 	mu          sync.Mutex
 	sites       map[string]*sitePresence
 	leading     bool
-	leaderSince time.Time
+	leaderSince time.Time           // or since the end of a pause; see WatchPauses
+	ran         time.Time           // when the process was last seen to run; zero: nobody watches
 	offers      uint64              // so far
 	fresh       map[string]struct{} // sites with offers that the scheduler has not seen
 }
@@ -177,6 +178,7 @@ func (p *Presence) Compared(name string) bool {
 func (p *Presence) Silence(name string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.skipPause() // the caller may wake before WatchPauses
 	st := p.sites[name]
 	switch {
 	case st == nil || st.seen.Before(p.leaderSince):
