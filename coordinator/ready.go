@@ -45,7 +45,19 @@ func (s *Server) enterCluster(ctx context.Context) error {
 	if err == nil {
 		close(s.started)
 		s.background.start("after the start", s.state.WaitChecked)
+		s.background.start("stop", s.watchDamage)
 		s.background.startLoop(s.definitions.PublishWaiting)
+	}
+	return err
+}
+
+// watchDamage fails if the state is damaged while the node runs. The node must not continue: records look missing to it,
+// so it would give wrong answers, and delete files that are in use.
+func (s *Server) watchDamage(ctx context.Context) error {
+	err := s.state.WatchDamage(ctx)
+	if err != nil {
+		s.cfg.Logger.Error("the state is damaged; this node stops", "error", err)
+		s.nodes.ReportDamage(ctx)
 	}
 	return err
 }

@@ -75,6 +75,7 @@ type Service struct {
 	upgrade  func(context.Context, change) (userapi.Upgrade, error)
 	compare  func(context.Context, none) (userapi.Comparison, error)
 	cutOff   atomic.Bool // isCutOff has been true for a while
+	damaged  atomic.Bool // see ReportDamage
 }
 
 type none struct{}

@@ -74,6 +74,8 @@ func nodeProblems(nodes []node) (problems []userapi.Attention) {
 			Action: "Read the end of its log.",
 		}
 		switch {
+		case n.Damaged:
+			line.Action, line.Link = "Check its disk, and replace the node. Its log names the file.", help+"a-damaged-data-folder"
 		case !n.reachable:
 			line.Action, line.Link = "Start it, or read the end of its log.", help+"a-node-does-not-answer"
 		case !n.Voter:

@@ -10,6 +10,7 @@ import (
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
 	"consort/shared/config"
+	"consort/shared/retry"
 	"consort/shared/userapi"
 )
 
@@ -33,6 +34,7 @@ type report struct {
 	Unfit        string   // why it should not lead, or ""
 	Unreached    []string // nodes that did not answer its last question
 
+	Damaged     bool                `json:",omitempty"` // its state is damaged, so it stops
 	DiskProblem string              `json:",omitempty"`
 	Attention   []userapi.Attention `json:",omitempty"` // what only this node knows
 }
@@ -54,6 +56,8 @@ type node struct {
 // problem returns why the node cannot lead, or "".
 func (n *node) problem() string {
 	switch {
+	case n.Damaged:
+		return "it has found damage in its state, and stops"
 	case !n.reachable:
 		return "it does not answer"
 	case !n.Voter:
@@ -99,6 +103,7 @@ func (s *Service) ownReport() report {
 		Version: s.cfg.Self.Version, Level: s.cfg.Self.Level, Applied: s.cfg.Replica.Status().Applied, Free: free,
 		Clock: s.cfg.WallClock(), Unfit: s.clockProblem(), Store: s.cfg.Files.String(),
 		StoreProblem: s.cfg.Files.Problem(), DiskProblem: diskProblem, Attention: s.cfg.OwnLines(),
+		Damaged: s.damaged.Load(),
 	}
 	for _, n := range s.contacts.of(s.cfg.Replica.Others()) {
 		if !n.reachable {
@@ -112,6 +117,15 @@ func (s *Service) ownReport() report {
 		r.Unfit = diskProblem
 	}
 	return r
+}
+
+// ReportDamage gives the other nodes time to read that this node stops because its state is damaged. They keep its last
+// report, and show it to operators.
+func (s *Service) ReportDamage(ctx context.Context) {
+	s.damaged.Store(true)
+	if len(s.cfg.Replica.Others()) > 0 {
+		_ = retry.Sleep(ctx, reportTimeout)
+	}
 }
 
 // isCutOff reports whether most voters answer a node, but cannot call it. Raft lets such a node lead, because only the

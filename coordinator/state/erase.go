@@ -1,6 +1,7 @@
 package state
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -23,6 +24,10 @@ func (s *Store) Erase() error {
 	earlier, err := s.renewReader()
 	if err == nil {
 		earlier.Wait() // Badger keeps everything that an open transaction could read
+		// The flush merges tables while commands wait. After this check, it needs none of its own.
+		err = s.currentCheck().repeat(context.Background())
+	}
+	if err == nil {
 		err = s.flushMemoryTable()
 	}
 	if err != nil {

@@ -69,7 +69,7 @@ func (s *Snapshot) Close() {
 
 // WriteTo writes the snapshot's stream to w, for Restore.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	if err := s.reader.db.check.wait(context.Background()); err != nil { // damage must not reach other nodes
+	if err := s.reader.db.check.repeat(context.Background()); err != nil { // damage must not reach other nodes
 		return 0, fmt.Errorf("write snapshot: %w", err)
 	}
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))

@@ -98,6 +98,8 @@ type Config struct {
 	// Marked receives the state as it is after a MarkState command, and must close it. It must not block. May be nil.
 	Marked func(*Snapshot)
 
+	// damaged brings the damage of an open database to WatchDamage. Open sets it.
+	damaged chan error
 	// unsafeNoSync writes without syncs: faster tests, which do not cut the power.
 	unsafeNoSync bool
 	// delayCheck, in tests, lets the check in the background wait until it is closed.
@@ -141,6 +143,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Publish == nil {
 		cfg.Publish = func([]Event) {}
 	}
+	cfg.damaged = make(chan error, 1)
 	s := &Store{cfg: cfg, accounts: NewAccounts()}
 	db, err := openCurrent(cfg)
 	if err != nil {

@@ -4,7 +4,7 @@
 // recovered. A damaged block ends an iteration as if no more keys followed. Damage in the middle of a write-ahead log
 // loses the transactions after it. So Check compares checksums first. It accepts what a crash or a power cut leaves
 // behind, and removes it where Badger would fail on it. Most blocks of the tables are left to CheckBlocks, which can
-// run while the database is open.
+// run while the database is open. CheckOpen finds damage that occurs later.
 //
 // The package reads only files that Badger writes with consort's options: tables compressed with Snappy, no
 // encryption, and no value large enough for the value log. It does not read records, and it does not repair damage.
@@ -59,7 +59,7 @@ func Check(dir string, tags []byte, log *slog.Logger) (tables []string, err erro
 	}
 
 	for number := range manifest.tables {
-		tables = append(tables, filepath.Join(dir, fmt.Sprintf("%06d.sst", number)))
+		tables = append(tables, tablePath(dir, number))
 	}
 	// Badger numbers the transactions: the version of a key is the number of the transaction that wrote it.
 	lastInTables, err := checkTables(tables, tags)
@@ -87,6 +87,31 @@ func CheckBlocks(tables []string) error {
 		}
 	}
 	return nil
+}
+
+// CheckOpen checks the manifest and all tables of the database in dir, while Badger uses and merges them. It stops when
+// ctx ends.
+func CheckOpen(ctx context.Context, dir string) error {
+	listed, err := readManifest(dir)
+	if err != nil {
+		return err
+	}
+	for number := range listed.tables {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := checkTableInUse(tablePath(dir, number)); err != nil {
+			// A merge takes a table out of the manifest before it empties and removes the file.
+			if now, again := readManifest(dir); again != nil || now.tables[number] {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func tablePath(dir string, number uint64) string {
+	return filepath.Join(dir, fmt.Sprintf("%06d.sst", number))
 }
 
 // lockDir takes the lock that Badger takes, so that the files do not change while they are checked.

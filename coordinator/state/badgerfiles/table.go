@@ -5,11 +5,13 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/pb"
@@ -98,6 +100,20 @@ func checkTable(path string, wanted blockFilter) (last uint64, err error) {
 		return 0, damaged(path, "the table is missing")
 	}
 	return last, err
+}
+
+// checkTableInUse checks all blocks of a table that Badger may empty meanwhile, which would be fatal for a mapped file.
+func checkTableInUse(path string) error {
+	data, err := os.ReadFile(path)
+	if err == nil {
+		_, err = readTable(data, allBlocks)
+	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
+		return err // such as too many open files
+	}
+	if err != nil {
+		return damaged(path, "%w", err)
+	}
+	return nil
 }
 
 func readTable(data []byte, wanted blockFilter) (last uint64, err error) {
