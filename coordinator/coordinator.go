@@ -41,6 +41,7 @@ import (
 	"consort/coordinator/scheduler"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
+	"consort/coordinator/sitestatus"
 	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
@@ -94,6 +95,7 @@ type Server struct {
 	notices     *notify.Service
 	definitions *definitions.Service
 	presence    *sites.Presence
+	siteStatus  *sitestatus.Service
 	sites       *sites.Service
 	attempts    *attempts.Service
 	live        *attempts.LiveLogs
@@ -262,6 +264,9 @@ func (s *Server) buildServices(context.Context) error {
 		Log: s.log, State: s.state, Guard: guard, Presence: s.presence,
 		WallClock: s.cfg.WallClock, SFTP: s.sftpAddresses,
 	})
+	s.siteStatus = sitestatus.New(sitestatus.Config{
+		State: s.state, Sites: s.sites, Definitions: s.definitions, Guard: guard, Now: s.cfg.WallClock,
+	})
 
 	if err := s.buildJobs(guard); err != nil {
 		return err
@@ -418,7 +423,7 @@ func (s *Server) DefinitionWarnings() []string { return s.definitions.LoadWarnin
 // DefinitionErrors returns the errors of job definitions that were not published at the start, with file, line and key.
 func (s *Server) DefinitionErrors() []string { return s.definitions.LoadErrors() }
 
-// WaitingDefinitions returns a text about job definitions that wait for a higher feature level, or "".
+// WaitingDefinitions returns a text about job definitions that wait for a higher feature level or for sites, or "".
 func (s *Server) WaitingDefinitions() string { return s.definitions.WaitingNotice() }
 
 // DefinitionsVersion returns a number that changes when a definition is published or changed.

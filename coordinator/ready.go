@@ -46,7 +46,7 @@ func (s *Server) enterCluster(ctx context.Context) error {
 		close(s.started)
 		s.background.start("after the start", s.state.WaitChecked)
 		s.background.start("stop", s.watchDamage)
-		s.background.startLoop(s.definitions.PublishWaiting)
+		s.background.startLoop(func(ctx context.Context) { s.definitions.PublishWaiting(ctx, s.siteStatus.LosingSites) })
 	}
 	return err
 }

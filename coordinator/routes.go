@@ -36,7 +36,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
-	"consort/coordinator/sitestatus"
 )
 
 // routes returns the routes of all APIs and pages.
@@ -73,7 +72,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,
 			Guard: guard, Hub: s.hub, Feeds: feeds, Imports: s.imports(guard), Attention: s.attention,
-			Uploads: s.resumable, SiteStatus: s.siteStatus(guard), Credentials: s.credentials(guard),
+			Uploads: s.resumable, SiteStatus: s.siteStatus, Credentials: s.credentials(guard),
 		}),
 		wheel.Handlers{},
 		provSAP,
@@ -93,12 +92,6 @@ func (s *Server) credentials(guard *auth.Guard) *credentials.Service {
 		Log: s.log, Accounts: s.state.Accounts(), Jobs: s.jobs, Guard: guard, WallClock: s.cfg.WallClock,
 		Logger: s.cfg.Logger.With("part", "credentials"),
 	}
-}
-
-func (s *Server) siteStatus(guard *auth.Guard) *sitestatus.Service {
-	return sitestatus.New(sitestatus.Config{
-		State: s.state, Sites: s.sites, Definitions: s.definitions, Guard: guard, Now: s.cfg.WallClock,
-	})
 }
 
 // formerRoutes describes the routes that answer in place of OPUS.
@@ -157,7 +150,7 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 		return nil, fmt.Errorf("page of a sweep: %w", err)
 	}
 	sites, err := sitepage.New(sitepage.Config{
-		Status: s.siteStatus(guard), Sites: s.sites, Accounts: s.accounts, Guard: guard, Feeds: feeds,
+		Status: s.siteStatus, Sites: s.sites, Accounts: s.accounts, Guard: guard, Feeds: feeds,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("pages of the sites: %w", err)

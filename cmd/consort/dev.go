@@ -155,7 +155,9 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 }
 
 // exampleFolder returns the job definitions that are part of the program.
-func exampleFolder() definitions.Folder { return definitions.Folder{Name: "examples", FS: examples.FS} }
+func exampleFolder() definitions.Folder {
+	return definitions.Folder{Name: "examples", FS: examples.FS, BuiltIn: true}
+}
 
 // isLoopback reports whether only this machine can reach an address. It accepts malformed addresses, since listening on
 // them fails later with a better message.

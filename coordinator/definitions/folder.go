@@ -6,14 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"slices"
-	"strings"
-	"time"
 
-	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/definition"
-	"consort/shared/retry"
 )
 
 // Folder has definitions to publish: either one, with definition.toml in the folder itself, or several, each in a
@@ -21,10 +16,13 @@ import (
 type Folder struct {
 	Name string // for errors; usually its path
 	FS   fs.FS
+	// BuiltIn is set if the definitions come with the program. Nobody has asked for their new versions, so these wait
+	// until no site loses a code by them.
+	BuiltIn bool
 }
 
 // PublishAll publishes all definitions in the folders. It skips those with errors, and LoadErrors returns these errors.
-// Those that need a higher feature level are left to PublishWaiting.
+// Those that need a higher feature level, and new versions in a BuiltIn folder, are left to PublishWaiting.
 // An error of PublishAll itself is one of the cluster, for example that there is no leader.
 func (s *Service) PublishAll(ctx context.Context, folders ...Folder) error {
 	var loadErrors, warnings []string
@@ -43,9 +41,14 @@ func (s *Service) PublishAll(ctx context.Context, folders ...Folder) error {
 			for _, warning := range bundle.Definition.Ignored.Warnings() {
 				warnings = append(warnings, f.Name+"/"+warning)
 			}
+			w := waitingDefinition{folder: f, dir: dir, bundle: bundle}
+			if s.replacedBy(w) != nil {
+				waiting = append(waiting, w)
+				continue
+			}
 			switch err := s.Publish(ctx, bundle); {
 			case errors.Is(err, errLevel):
-				waiting = append(waiting, waitingDefinition{f, dir, bundle})
+				waiting = append(waiting, w)
 			case errors.Is(err, ErrRefused):
 				loadErrors = append(loadErrors, f.errorLines(dir, err)...)
 			case err != nil:
@@ -65,58 +68,6 @@ func (s *Service) LoadWarnings() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.loadWarnings
-}
-
-// waitingDefinition is a definition of a folder for which the feature level of the cluster is too low.
-type waitingDefinition struct {
-	folder Folder
-	dir    string
-	bundle *definition.Bundle
-}
-
-// levelCheckGap is the time between two looks at the feature level while definitions wait for it.
-const levelCheckGap = time.Second
-
-// PublishWaiting publishes the definitions that PublishAll has left, when the feature level has risen. It returns when
-// none is left, or ctx ends. LoadErrors gets those that are refused then.
-func (s *Service) PublishWaiting(ctx context.Context) {
-	s.mu.Lock()
-	waiting := s.waiting
-	s.mu.Unlock()
-	for len(waiting) > 0 {
-		w, err := waiting[0], errLevel
-		if s.state.Level() >= command.KnownLevel {
-			err = s.Publish(ctx, w.bundle)
-		}
-		if err != nil && (errors.Is(err, errLevel) || !errors.Is(err, ErrRefused)) {
-			if retry.Sleep(ctx, levelCheckGap) != nil {
-				return
-			}
-			continue
-		}
-
-		waiting = waiting[1:]
-		s.mu.Lock()
-		if s.waiting = waiting; err != nil {
-			s.loadErrors = slices.Concat(s.loadErrors, w.folder.errorLines(w.dir, err))
-		}
-		s.mu.Unlock()
-	}
-}
-
-// WaitingNotice names the definitions that wait for a higher feature level. It is empty if there are none.
-func (s *Service) WaitingNotice() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.waiting) == 0 {
-		return ""
-	}
-	var names []string
-	for _, w := range s.waiting {
-		names = append(names, w.bundle.Definition.Name+" "+w.bundle.Definition.Version)
-	}
-	return fmt.Sprintf("job definitions wait for feature level %d, and are published when the level has risen: %s; %v",
-		command.KnownLevel, strings.Join(names, ", "), errLevel)
 }
 
 // definitionDirs returns the folders of the definitions, relative to f. It is "." if f itself is a definition.

@@ -59,3 +59,20 @@ func (s *Site) Excludes(definition, owner string) (excluded bool) {
 	}
 	return excluded
 }
+
+// Loses reports whether the site runs one version of a code for some owner, and would not run another version for that
+// owner: its policy does not allow that version, or its agent is too old.
+func (s *Site) Loses(current, next Code, currentLevel, nextLevel int) bool {
+	if s.Poll.Level() < currentLevel {
+		return false
+	}
+	owners := []string{""} // whom only rules without owners allow
+	for i := range s.Poll.Accepts {
+		if rule := &s.Poll.Accepts[i]; rule.Definition == "" || rule.Definition == current.Definition {
+			owners = append(owners, rule.Owners...)
+		}
+	}
+	return slices.ContainsFunc(owners, func(owner string) bool {
+		return s.Allows(current, owner) && (s.Poll.Level() < nextLevel || !s.Allows(next, owner))
+	})
+}

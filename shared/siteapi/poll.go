@@ -2,6 +2,7 @@ package siteapi
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 	"time"
 
@@ -108,6 +109,15 @@ func FeatureLevels(level int) []string {
 		all = append(all, FeatureLevelPrefix+strconv.Itoa(n))
 	}
 	return all
+}
+
+// Level returns the highest level of definitions that the agent runs.
+func (r *PollRequest) Level() int {
+	level := definition.LevelFirst
+	for slices.Contains(r.Capabilities.Features, FeatureLevelPrefix+strconv.Itoa(level+1)) {
+		level++
+	}
+	return level
 }
 
 // AcceptRule is one rule of the site's policy. A job is allowed if it matches all fields of one rule; an empty field
