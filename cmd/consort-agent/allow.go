@@ -43,7 +43,7 @@ operator gives with "consort definition grant".
 If this account cannot change the policy, the command prints the rule for the
 owner of the file. The agent follows a change within seconds.`,
 		Example: `  consort-agent allow periodogram
-  consort-agent allow fold@1.2.0 --owners alice,bob --max-duration 2h --max-memory "4 GiB"`,
+  consort-agent allow fold@1.2.1 --owners alice,bob --max-duration 2h --max-memory "4 GiB"`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return runAllow(cmd, flags, args[0]) },
 	}

@@ -67,9 +67,20 @@ function read_line(line,    count, time, value) {
 
 function hint() { return separator == "," ? "; a decimal comma needs quotes, or semicolons between the cells" : "" }
 
-function fail_line(at, line) {
-	fail("line " at " of the series is not two numbers: " plain(line, 60) \
-		"; wanted: a time as a number, such as a Julian date, and a value")
+function fail_line(at, line,    wanted) {
+	wanted = "a time as a number, such as a Julian date, and a value"
+	if (has_thousands(line)) wanted = "numbers without a comma, point or blank between the thousands"
+	fail("line " at " of the series is not two numbers: " plain(line, 60, 1) "; wanted: " wanted)
+}
+
+# has_thousands returns 1 if a cell of the line is a number like 2,209.2 or 2.209,2 or 1 234 567.
+function has_thousands(line,    i, j, part) {
+	for (i = 1; i <= 5; i++) {
+		if (separator != "" && separators[i] != separator || cells(line, separators[i], part) < 2) continue
+		for (j in part)
+			if (part[j] ~ /^[-+]?[0-9][0-9]?[0-9]?([,. ][0-9][0-9][0-9])+([.,][0-9]*)?$/ && !is_number(part[j])) return 1
+	}
+	return 0
 }
 
 # find_layout returns 1 for the first row of data, and sets the separator and the columns. It collects earlier lines.
@@ -159,7 +170,7 @@ function describe_layout(count,    i) {
 	if (count > 2)
 		notes = notes "used columns " time_column " (" time_name ") and " value_column " (" value_name ") of " count "\n"
 	for (i = 1; i <= titles; i++)
-		if (title_line[i] != name_line) notes = notes "skipped line " title_line[i] ": " plain(title[i], 60) "\n"
+		if (title_line[i] != name_line) notes = notes "skipped line " title_line[i] ": " plain(title[i], 60, 1) "\n"
 }
 
 # cells splits a line, but not inside quotes, and returns the number of cells.
@@ -189,13 +200,15 @@ function number(s) {
 	return s + 0
 }
 
-# plain returns at most so many characters of a text, in UTF-8 and safe for CSV. It reads other bytes as Latin-1.
-function plain(s, limit,    out, code, size, i) {
+# plain returns at most so many characters of a text, in UTF-8. It reads other bytes as Latin-1. The text is safe for
+# CSV, unless it is a quotation, which keeps its commas, quotes and tabs.
+function plain(s, limit, is_quotation,    out, code, size, i) {
 	for (out = ""; s != "" && limit-- > 0; s = substr(s, size + 1)) {
 		code = byte_code[substr(s, 1, 1)] + 0
 		size = code >= 245 || code < 194 ? 1 : code >= 240 ? 4 : code >= 224 ? 3 : 2
 		for (i = 2; i <= size; i++) if (int(byte_code[substr(s, i, 1)] / 64) != 2) size = 1
-		if (size > 1 || code >= 32 && code < 127 && code != 34 && code != 44) out = out substr(s, 1, size)
+		if (code == 9 || code == 34 || code == 44) out = out (is_quotation ? substr(s, 1, 1) : " ")
+		else if (size > 1 || code >= 32 && code < 127) out = out substr(s, 1, size)
 		else if (code >= 160) out = out sprintf("%c%c", 192 + int(code / 64), 128 + code % 64)
 		else out = out " "
 	}

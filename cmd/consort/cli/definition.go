@@ -76,7 +76,7 @@ func (a *App) definitionShowCommand() *cobra.Command {
 		`Show the parameters, inputs and outputs of a code, and its versions. With --source, print its definition.toml.
 With --files, write all its files into a folder.`,
 		`  consort definition show periodogram
-  consort definition show periodogram@1.3.0 --source > definition.toml
+  consort definition show periodogram@1.3.1 --source > definition.toml
   consort definition show periodogram --files periodogram`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) error {
 			c, err := a.client()
