@@ -3,6 +3,7 @@
 //
 //	attention.go  the checks, the order of their lines, and who sees which
 //	sites.go      sites that are silent or take no jobs
+//	agents.go     sites whose agents are old, and what they get wrong
 //	attempts.go   how attempts end, and sites at which they fail
 //	upkeep.go     backups and certificates
 //	disk.go       when the disk of a node will be full
@@ -39,6 +40,7 @@ const (
 	kindSiteFailing  = "site-failing"
 	kindSiteBlocked  = "site-blocked"
 	kindSiteTest     = "site-test"
+	kindSiteAgent    = "site-agent"
 	kindCertificate  = "certificate"
 	kindBackup       = "backup"
 	kindCheck        = "check" // a check itself has failed

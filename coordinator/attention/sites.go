@@ -57,6 +57,7 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 			lines = append(lines, failing[site.Name]...)
 			lines = append(lines, testLines(site)...)
 		}
+		lines = append(lines, oldAgentLines(site.Name, &status)...)
 	}
 	return lines, counts, err
 }

@@ -330,6 +330,7 @@ type Status struct {
 	Online       bool
 	LastSeen     time.Time
 	Version      string // of the agent
+	Level        int    // of the definitions that the agent runs; 0: not known
 	Batch        string // its batch system
 	Total, Free  siteapi.Capacity
 	OpenAttempts int
@@ -348,8 +349,12 @@ func (p *Presence) Status(name string) Status {
 	if st == nil {
 		return Status{}
 	}
+	level := 0
+	if st.poll.Boot != "" { // a follower's copy of a very large poll has only the room
+		level = st.poll.Level()
+	}
 	return Status{
-		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Batch: st.poll.BatchSystem,
+		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
 		Total: st.poll.Total, Free: st.free, Problem: st.poll.Problem, Tags: st.poll.Tags,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
 	}

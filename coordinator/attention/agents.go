@@ -1,0 +1,45 @@
+package attention
+
+import (
+	"fmt"
+	"strings"
+
+	"consort/coordinator/sites"
+	"consort/shared/definition"
+	"consort/shared/userapi"
+)
+
+// silentFaults are what agents get wrong without a message. docs/sites/upgrade.md has them in full.
+var silentFaults = []struct {
+	from, correctedAt int // the first levels of agents with the fault, and without it
+	text              string
+}{
+	{definition.LevelFirst, definition.LevelFolders, "results lack links, folders and names that are not UTF-8"},
+	{definition.LevelFirst, definition.LevelData, "a code gets a DataLink answer instead of its file"},
+	{definition.LevelFolders, definition.LevelThirdRelease,
+		"packed jobs share scratch folders that are named after the batch job"},
+	{definition.LevelCheckpoints, definition.LevelThirdRelease, "checkpoints lose the times and modes of files"},
+	{definition.LevelImports, definition.LevelThirdRelease, "an input can take the path of an output"},
+	{definition.LevelData, definition.LevelThirdRelease, "a data file that changes during a job goes unnoticed"},
+}
+
+// oldAgentLines returns the line of a site whose agent has silent faults. It is never urgent: the site works, and
+// chooses when it upgrades.
+func oldAgentLines(site string, status *sites.Status) []userapi.Attention {
+	var faults []string
+	for _, fault := range silentFaults {
+		if fault.from <= status.Level && status.Level < fault.correctedAt {
+			faults = append(faults, fault.text)
+		}
+	}
+	if len(faults) == 0 {
+		return nil
+	}
+
+	return []userapi.Attention{{
+		Kind: kindSiteAgent, Urgency: userapi.Soon, Site: site, Link: "/help/sites/upgrade#what-old-agents-get-wrong",
+		Title:  fmt.Sprintf("site %s has an old agent, version %s", site, oneLine(status.Version)),
+		Effect: "Jobs run there, but some can complete with a wrong result: " + strings.Join(faults, "; ") + ".",
+		Action: "Upgrade the agent at the site. Its jobs continue meanwhile.",
+	}}
+}
