@@ -22,7 +22,7 @@ import (
 
 var (
 	soak = flag.Bool("soak", false, "run the full test of faults")
-	seed = flag.Uint64("seed", 1, "`NUMBER` from which TestFaults and TestSlurms make their random choices")
+	seed = flag.Uint64("seed", 1, "`NUMBER` from which the tests make their random choices")
 )
 
 // trial is what TestFaults does.
