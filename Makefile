@@ -86,7 +86,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root
 	CGO_ENABLED=0 CONSORT_REQUIRE_ALL=1 $(TESTRUN) go test -v -timeout 0 ./cmd/consort/clustertest -soak -duration $(SOAKTIME) -seed $(SEED)
 
-mutants: $(TESTRUN) ## ten deliberate mistakes, each of which a test must catch; needs root
+mutants: $(TESTRUN) ## thirteen deliberate mistakes, each of which a test must catch; needs root
 	$(TESTRUN) scripts/mutants/run $(ARGS)
 
 lint: $(TOOLS)/staticcheck $(TOOLS)/deadcode ## Go, generated code that is out of date, and new files in other languages

@@ -13,7 +13,7 @@ import (
 func TestMutantsApply(t *testing.T) {
 	testenv.Need(t, "git", "grep")
 	patches, _ := filepath.Glob(filepath.Join(repository, "scripts/mutants/*.patch"))
-	if len(patches) < 10 {
+	if len(patches) < 13 {
 		t.Errorf("there are only %d patches", len(patches))
 	}
 	heading := regexp.MustCompile(`^Mistake: .+\nTest: (\S+) (\w+)\nMessage: .+\n`)
