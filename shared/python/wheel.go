@@ -25,6 +25,12 @@ const Path = "/python"
 //go:embed pyproject.toml src/consort/*.py src/consort/py.typed
 var sources embed.FS
 
+// released has the wheels of releases, byte for byte. Scripts name their addresses, and may pin their hashes. A newer
+// wheel cannot take such an address, because pip compares the version in it with the name of the file.
+//
+//go:embed released/*.whl
+var released embed.FS
+
 // project is the table [project] of pyproject.toml.
 type project struct {
 	Name, Version, Description string
@@ -45,6 +51,15 @@ func (w *Wheel) InstallCommand(server string) string {
 
 // Built returns the wheel. The first call packs it.
 var Built = sync.OnceValues(buildWheel)
+
+// Released returns the wheel of a release by the name of its file, or nil.
+func Released(name string) *Wheel {
+	data, err := released.ReadFile("released/" + name)
+	if err != nil {
+		return nil
+	}
+	return &Wheel{Name: name, Data: data}
+}
 
 func buildWheel() (*Wheel, error) {
 	p, err := readProject()

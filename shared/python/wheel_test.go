@@ -8,8 +8,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 // TestWheel checks what pip does not. TestPythonClient in cmd/consort/worldtest installs the wheel, and uses it.
@@ -46,6 +50,70 @@ func TestWheel(t *testing.T) {
 		line := fmt.Sprintf("%s,sha256=%s,%d\n", path, base64.RawURLEncoding.EncodeToString(sum[:]), len(data))
 		if err != nil || !strings.Contains(string(record), line) {
 			t.Errorf("%s: error %v, want it in the wheel, and %q in RECORD", path, err, line)
+		}
+	}
+}
+
+// contents has the start of the SHA-256 of RECORD for each version. A line never changes.
+var contents = map[string]string{
+	"1.0": "536c646934be71f2",
+	"1.1": "1c58cd9dce23dfe4",
+}
+
+func wheelName(version string) string { return "consort_client-" + version + "-py3-none-any.whl" }
+
+// contentOf identifies the files of a wheel. Its bytes also depend on how this version of Go compresses.
+func contentOf(t *testing.T, wheel *Wheel, version string) string {
+	t.Helper()
+	archive, err := zip.NewReader(bytes.NewReader(wheel.Data), int64(len(wheel.Data)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	record, err := fs.ReadFile(archive, "consort_client-"+version+".dist-info/RECORD")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(record))[:16]
+}
+
+// TestVersionRises: pip does not install a version that it has, so its user would keep the old files.
+func TestVersionRises(t *testing.T) {
+	p, err := readProject()
+	if err != nil {
+		t.Fatal(err)
+	}
+	wheel, err := Built()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := contentOf(t, wheel, p.Version); got != contents[p.Version] {
+		t.Errorf("version %s has the content %q, want %q; after a change of the package, raise the version in "+
+			"pyproject.toml, and add a line to contents", p.Version, got, contents[p.Version])
+	}
+	for _, page := range []string{"README.md", "docs/users/python.md", "docs/users/python.ipynb"} {
+		if text, err := os.ReadFile(testenv.RepositoryPath(page)); !bytes.Contains(text, []byte(Path+"/"+wheel.Name)) {
+			t.Errorf("%s: error %v, want the address of %s in it", page, err, wheel.Name)
+		}
+	}
+}
+
+// TestWheelsOfReleasesAreKept needs a full clone, as TestReleases does.
+func TestWheelsOfReleasesAreKept(t *testing.T) {
+	testenv.Need(t, "git")
+	list, err := os.ReadFile(testenv.RepositoryPath("scripts/releases"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	versions := []string{"1.0"}
+	for _, commit := range regexp.MustCompile(`(?m)^[0-9a-f]{40}`).FindAllString(string(list), -1) {
+		project, _ := exec.Command("git", "show", commit+":./pyproject.toml").Output() // the first release has none
+		if m := regexp.MustCompile(`(?m)^version = "(.+)"`).FindSubmatch(project); m != nil {
+			versions = append(versions, string(m[1]))
+		}
+	}
+	for _, version := range versions {
+		if wheel := Released(wheelName(version)); wheel == nil || contentOf(t, wheel, version) != contents[version] {
+			t.Errorf("want %s in the folder released, as it was released", wheelName(version))
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package wheel
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/gofiber/fiber/v2"
@@ -35,7 +36,8 @@ func getWheel(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if name := c.Params("file"); name != wheel.Name {
+	name := c.Params("file")
+	if wheel = cmp.Or(python.Released(name), wheel); name != wheel.Name {
 		return httperror.NotFound(fmt.Sprintf("this server has no file %.80q; use: %s",
 			name, wheel.InstallCommand(request.Base(c))))
 	}

@@ -238,3 +238,10 @@ def test_new_version(c, name):
     both = r"(?s)(code|status) 2\b.*its stdout:\n  Error: bad chi2\n.*its stderr:\n  RuntimeWarning"
     with pytest.raises(consort.Failed, match=both):
         c["versions"](name=name, replace=True).wait()
+
+
+def test_no_part_of_a_path_is_dropped(c):
+    job = c["probe"](text="a").wait()
+    assert job["answer"]["folder/"]["a"].reference.endswith("/answer/folder/a")
+    with pytest.raises(consort.Refused, match="selects nothing"):
+        c["periodogram"](series=job["answer"]["a"])

@@ -104,6 +104,17 @@ def test_wheel_needs_no_login():
     assert other.status_code == 404 and command.strip() in other.text
 
 
+def test_address_of_a_released_wheel_and_upgrade():
+    install = [sys.executable, "-m", "pip", "install", "--no-deps", "--upgrade", "--target", "packages"]
+    program = "import consort; print(consort.connect()['probe'](text='ran')['answer'].text(), consort.__file__)"
+    current = requests.get(SERVER + "/python").text.split()[-1]
+    for address in (SERVER + "/python/consort_client-1.0-py3-none-any.whl", current):
+        version = address.split("-")[-4]
+        assert f"-{version}" in run(*install, address).stdout.split("Successfully installed")[1]
+        out = run(sys.executable, "-c", program, PYTHONPATH="packages").stdout
+        assert "ran" in out and "packages/consort" in out
+
+
 def test_pyvo():
     shutil.copytree(SUNSPOTS.parent, "examples/periodogram")
     done = run(sys.executable, "-c", recipe("pyvo"))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+import weakref
 from collections.abc import Iterator
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._code import Code
 from ._credentials import Credentials
@@ -20,6 +21,9 @@ _FIRST_RETRY_SECONDS = 2  # a server that has never answered probably has anothe
 
 T = TypeVar("T", bound=Task)
 
+# By the ids of their connections, so that one thread follows all jobs that are unpickled.
+_clients: weakref.WeakValueDictionary[str, Client] = weakref.WeakValueDictionary()
+
 
 def connect(
     server: str | None = None, *, token: str | None = None, login: bool = True, retry_for: float = 60
@@ -34,6 +38,7 @@ def connect(
     connection = Connection(find_server(server), min(retry_for, _FIRST_RETRY_SECONDS))
     log_in(connection, token, login)
     connection.retry_for = retry_for
+    connection.share_token()
     return Client(connection)
 
 
@@ -45,6 +50,10 @@ class Client:
         self._definitions: dict[str, Json] = {}  # by name and version; a version never changes
         self.server = connection.server
         self.credentials = Credentials(connection)
+        _clients[connection.id] = self
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (self._connection,)
 
     def __getitem__(self, name: str) -> Code:
         try:
@@ -84,3 +93,7 @@ class Client:
         if version not in self._definitions:
             self._definitions[version] = self._connection.get(path("definitions", version))["content"]
         return list(self._definitions[version]["outputs"] or [])
+
+
+def _unpickle(connection: Connection) -> Client:
+    return _clients.get(connection.id) or Client(connection)

@@ -136,5 +136,8 @@ class Code:
             if value is not None and value is not False and name in self._fields and name not in passed
         )
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Code, (self._client, self._reference, self.definition)
+
     def __repr__(self) -> str:
         return printable(f"<code {self.name} {self.version}: {self.definition['title']}>")

@@ -57,6 +57,23 @@ def read_logins() -> dict[str, Any]:
         raise LoginError(f"{path} is damaged ({error}): delete it, and log in again") from None
 
 
+def token_of_environment() -> str:
+    token, file = os.environ.get("CONSORT_TOKEN", ""), os.environ.get("CONSORT_TOKEN_FILE")
+    if token or not file:
+        return token
+    try:
+        token = read_secret(Path(file).expanduser())
+    except OSError as error:
+        raise LoginError(f"cannot read CONSORT_TOKEN_FILE: {error}") from None
+    if not token:
+        raise LoginError(f"CONSORT_TOKEN_FILE, {file}, is empty")
+    return token
+
+
+def saved_token(server: str) -> str:
+    return str(read_logins()["servers"].get(server, {}).get("token", ""))
+
+
 def save_login(server: str, login: dict[str, str]) -> None:
     """Add a login. If the command line has a server, it keeps that server."""
     logins = read_logins()

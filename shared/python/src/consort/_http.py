@@ -8,12 +8,15 @@ import re
 import sys
 import time
 import uuid
+import weakref
 from collections.abc import Callable, Iterator
+from multiprocessing.reduction import ForkingPickler
 from typing import Any, TypeVar
 from urllib.parse import quote, urlsplit
 
 import requests
 
+from . import _config, _fork
 from ._errors import ConsortError, LoginError, Refused, Unreachable
 from ._nodes import NODES_HEADER, Nodes
 
@@ -48,24 +51,62 @@ class OnItsWay(Temporary):
     """A result has stayed at its site, which is sending it."""
 
 
-class Connection:
-    """The way to one server, or to the nodes of its cluster. Threads can share it."""
+# By their ids. An object that comes back from another process finds the connection, and so the token, that it had.
+_connections: weakref.WeakValueDictionary[str, Connection] = weakref.WeakValueDictionary()
+_last_tokens: dict[str, str] = {}  # of connect(), by server
+_sessions_of_parents: list[requests.Session] = []  # closing one can need a lock of a thread that the child lacks
 
-    def __init__(self, server: str, retry_for: float) -> None:
+
+class Connection:
+    """The way to one server, or to the nodes of its cluster. Threads can share it. Its pickle has no token."""
+
+    def __init__(self, server: str, retry_for: float, known_as: str = "") -> None:
         url = urlsplit(server)
         if "@" in url.netloc:
             raise ValueError(f"the URL of server {url.hostname} contains a user name or password; use a token instead")
         if url.scheme not in ("http", "https") or not url.hostname or url.query or url.fragment:
             raise ValueError(f"server {server!r} is not a URL such as https://consort.example.org")
         self.server, self.retry_for, self.token = server, retry_for, ""
+        self.id = known_as or uuid.uuid4().hex
+        self._lacks_token = False  # it had one before it was pickled
         self._nodes = Nodes(server)
+        self._open_session()
+        _connections[self.id] = self
+        _fork.register(self)
+
+    def _open_session(self) -> None:
         self._session = requests.Session()
         self._session.auth = self._authorize  # a plain header would be replaced by the password in ~/.netrc
         self._session.headers.update(
             {"User-Agent": "consort-python", "Accept": "*/*, application/problem+json", NODES_HEADER: "?"}
         )
 
+    def _after_fork(self) -> None:
+        _sessions_of_parents.append(self._session)
+        self._open_session()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _unpickle, (self.id, self.server, self.retry_for, None if self.token or self._lacks_token else "")
+
+    def _reduce_with_token(self) -> tuple[Any, ...]:
+        if self._lacks_token:
+            return self.__reduce__()
+        return _unpickle, (self.id, self.server, self.retry_for, self.token)
+
+    def share_token(self) -> None:
+        """Let the objects of this server that are unpickled in this program use its token."""
+        if self.token:
+            _last_tokens[self.server] = self.token
+
+    def _find_token(self) -> None:
+        token = _last_tokens.get(self.server) or _config.token_of_environment() or _config.saved_token(self.server)
+        if not token:
+            raise LoginError(f"a pickle has no token; to use this object, call consort.connect({self.server!r}) first")
+        self.token, self._lacks_token = token.strip(), False
+
     def _authorize(self, request: requests.PreparedRequest) -> requests.PreparedRequest:
+        if self._lacks_token:
+            self._find_token()
         if self.token:
             request.headers["Authorization"] = "Bearer " + self.token
         return request
@@ -137,6 +178,22 @@ class Connection:
                 advice = "for a private authority, set REQUESTS_CA_BUNDLE"
                 raise Unreachable(f"cannot trust {node}: {cause}; {advice}") from None
             raise Temporary(f"cannot reach {node}: {cause}") from None
+
+
+def _unpickle(known_as: str, server: str, retry_for: float, token: str | None) -> Connection:
+    """Without a token, the first request looks for one: an error or a wait here would stop a pool of processes."""
+    connection = _connections.get(known_as)
+    if connection is None:
+        connection = Connection(server, retry_for, known_as)
+        connection._lacks_token = True
+    if token is not None and connection._lacks_token:
+        connection.token, connection._lacks_token = token, False
+    return connection
+
+
+# What multiprocessing pickles goes to the program's own workers. With the start method "spawn", they have no other way
+# to a token that was given to connect().
+ForkingPickler.register(Connection, Connection._reduce_with_token)
 
 
 def _root_cause(error: BaseException) -> str:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import re
 import textwrap
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ._errors import ConsortError, Failed, printable
 from ._http import Json, read_body
 from ._progress import Status
 from ._result import Result
 from ._task import Task
+
+if TYPE_CHECKING:
+    from ._client import Client
 
 _LOG_LINES = 15  # in an error
 _LOG_BYTES = 4096
@@ -22,6 +24,10 @@ class Job(Task):
     """One run of a code. `job["NAME"]` is a result. A job is a future of concurrent.futures, too."""
 
     _kind = "jobs"
+
+    def __init__(self, client: Client, info: Json) -> None:
+        super().__init__(client, info)
+        self._members: dict[str, dict[str, Json]] = {}  # the files of collections that were listed, by result and path
 
     def __getitem__(self, name: str) -> Result:
         """Return a result, without waiting for it. "result" is the main one."""
@@ -52,11 +58,6 @@ class Job(Task):
     def log(self, stream: str = "stdout") -> str:
         """Return what the code has written so far to "stdout" or "stderr"."""
         return self._log(stream, 0)
-
-    @functools.cached_property
-    def _members(self) -> dict[str, dict[str, Json]]:
-        """The files of the collections that were listed, by result and path."""
-        return {}
 
     def _log(self, stream: str, offset: int) -> str:
         data = bytearray()

@@ -11,7 +11,6 @@ import sys
 import time
 import webbrowser
 from datetime import datetime, timedelta, timezone
-from pathlib import Path
 
 from . import _config
 from ._errors import LoginError, Refused, Unreachable, printable, warn
@@ -28,8 +27,8 @@ def find_server(server: str | None) -> str:
 
 def log_in(connection: Connection, token: str | None, may_ask: bool) -> None:
     """Give the connection a token that works, if the server needs one."""
-    given = (token or _token_of_environment()).strip()
-    connection.token = given or _config.read_logins()["servers"].get(connection.server, {}).get("token", "")
+    given = (token or _config.token_of_environment()).strip()
+    connection.token = given or _config.saved_token(connection.server)
     if not all("!" <= character <= "~" for character in connection.token):
         raise LoginError("the token contains spaces, line breaks or characters that are not ASCII; copy it again")
 
@@ -44,19 +43,6 @@ def log_in(connection: Connection, token: str | None, may_ask: bool) -> None:
         connection.token = ""
     if may_ask:
         _log_in_by_browser(connection)
-
-
-def _token_of_environment() -> str:
-    token, file = os.environ.get("CONSORT_TOKEN", ""), os.environ.get("CONSORT_TOKEN_FILE")
-    if token or not file:
-        return token
-    try:
-        token = _config.read_secret(Path(file).expanduser())
-    except OSError as error:
-        raise LoginError(f"cannot read CONSORT_TOKEN_FILE: {error}") from None
-    if not token:
-        raise LoginError(f"CONSORT_TOKEN_FILE, {file}, is empty")
-    return token
 
 
 def _log_in_by_browser(connection: Connection) -> None:

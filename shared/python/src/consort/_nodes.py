@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import requests
 
-from . import _config
+from . import _config, _fork
 
 NODES_HEADER = "Consort-Nodes"
 _CLUSTER_HEADER = "Consort-Cluster"
@@ -33,6 +33,10 @@ class Nodes:
             known = json.loads(_config.nodes_file(server).read_bytes())
             if known["configured"] == [server]:
                 self._cluster, self._learned = known["cluster"], list(known["nodes"])
+        _fork.register(self)
+
+    def _after_fork(self) -> None:
+        self._searching = threading.Lock()
 
     def learn(self, headers: Mapping[str, str]) -> None:
         listed = headers.get(NODES_HEADER, "").split()[:_MAX_NODES]

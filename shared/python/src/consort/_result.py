@@ -72,7 +72,9 @@ class Result:
         """Return one file of a collection, without waiting for it."""
         if not isinstance(member, str):
             raise TypeError(f"a file of {self.name} is named by its path; files() lists them")
-        return Result(self.job, self.name, member=member)
+        if not member:
+            raise KeyError(f"a file of {self.name} is named by its path, which cannot be empty")
+        return Result(self.job, self.name, member=f"{self._member.rstrip('/')}/{member}" if self._member else member)
 
     def __repr__(self) -> str:
         return f"<result {self.reference}>"

@@ -38,6 +38,9 @@ class Sweep(Task):
         super().__init__(client, info)
         self._where = where  # selects the rows of the call that has returned it
 
+    def _arguments(self) -> tuple[Any, ...]:
+        return *super()._arguments(), self._where
+
     @property
     def name(self) -> str:
         return str(self._info["name"])

@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from . import _fork
 from ._errors import ConsortError, Refused, Unreachable, suggestion, warn
 from ._http import Json, path, read_body, read_json
 from ._optional import in_notebook
@@ -37,7 +38,38 @@ class Task(concurrent.futures.Future[Any]):
         self._outputs: list[Output] = []
         self._lock = threading.RLock()
         self._is_settled = self._is_cancelled = self._has_shown_end = False
+        self._awaits_watcher = False
         self.id: str = info["id"]
+        _fork.register(self)
+
+    @property
+    def _condition(self) -> threading.Condition:
+        """Each use of a future begins here. After a fork or from a pickle, the first use makes the client follow it.
+
+        Otherwise each worker of a pool would poll all jobs of its parent.
+        """
+        if self._awaits_watcher:
+            self._awaits_watcher = False
+            self._client._watched(self)
+        return self._future_condition
+
+    @_condition.setter
+    def _condition(self, condition: threading.Condition) -> None:
+        self._future_condition = condition
+
+    def _after_fork(self) -> None:
+        self._lock, self._condition, self._awaits_watcher = threading.RLock(), threading.Condition(), False
+        vars(self).update(_waiters=[], _done_callbacks=[], _outputs=[])  # they are the parent's
+        self._is_settled = self.done()  # a thread of the parent may have been about to end the future
+        self._awaits_watcher = not self._is_settled
+
+    def _arguments(self) -> tuple[Any, ...]:
+        """Return the arguments of __init__ for a copy."""
+        return self._client, self._info
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        kept = {"_is_cancelled": self._is_cancelled, "_has_shown_end": self._has_shown_end, "_awaits_watcher": True}
+        return type(self), self._arguments(), kept
 
     @property
     def url(self) -> str:

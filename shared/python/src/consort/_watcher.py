@@ -6,6 +6,7 @@ import contextlib
 import threading
 import time
 
+from . import _fork
 from ._errors import ConsortError, Unreachable
 from ._http import Connection, Json, path
 from ._task import Task
@@ -26,10 +27,14 @@ class Watcher:
         self._lock = threading.Lock()
         self._tasks: list[Task] = []
         self._last_change = 0.0
+        _fork.register(self)
+
+    def _after_fork(self) -> None:
+        self._lock, self._tasks = threading.Lock(), []
 
     def add(self, task: Task) -> None:
         task._update(task._info)
-        if task.done():
+        if task._is_settled:
             return
         with self._lock:
             self._last_change = time.monotonic()
@@ -41,7 +46,8 @@ class Watcher:
         while True:
             self._pause()
             with self._lock:
-                tasks = self._tasks = [task for task in self._tasks if not task.done()]
+                # Not done(): a thread that holds the lock of one future can be adding another one.
+                tasks = self._tasks = [task for task in self._tasks if not task._is_settled]
                 if not tasks:
                     return
             with contextlib.suppress(Unreachable):  # jobs continue during an outage
