@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -61,6 +62,9 @@ func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definit
 		return invalidInput(declared.Name, "%s has no results yet, and waiting for them needs feature level %d; "+
 			"see consort cluster upgrade", source, command.LevelSweeps)
 	}
+	if problem := PathProblem(d, result); problem != "" {
+		return invalidInput(declared.Name, "in %s, %s", source, problem)
+	}
 	name, _, _ := strings.Cut(result, "/")
 	if d.Output(name) != nil || name == "result" && len(d.Outputs) > 0 {
 		return nil
@@ -74,6 +78,24 @@ func (s *Service) checkAwaited(declared *definition.Input, d *definition.Definit
 	}
 	return invalidInput(declared.Name, "%s makes no result %q; the results of %s are: %s",
 		source, name, d.Name, strings.Join(names, ", "))
+}
+
+// PathProblem returns why the path in "RESULT/PATH" can select nothing in any job of d, or "". Other paths are checked
+// when the result exists.
+func PathProblem(d *definition.Definition, result string) string {
+	name, member, _ := strings.Cut(strings.TrimSuffix(result, "/"), "/")
+	o := d.Output(name)
+	if name == "result" {
+		o = d.Main()
+	}
+	if o == nil || member == "" || o.IsCollection() || o.File == "" || strings.ContainsAny(o.File, `*?[\`) {
+		return ""
+	}
+	// The output can be a folder, and then its path comes first.
+	if member == path.Base(o.File) || strings.HasPrefix(member+"/", o.File+"/") || strings.HasPrefix(o.File, member+"/") {
+		return ""
+	}
+	return "result " + o.Name + " " + isOnly(o.File, member)
 }
 
 // awaitSweep returns the input for a result of all rows of a sweep. It is AWAITED also if the sweep has ended, because

@@ -275,7 +275,8 @@ func (s *Service) filesOfResult(
 	case j.Phase == "ARCHIVED":
 		return nil, invalidInput(name, "the files of job %s were destroyed", job)
 	case !out.Collection:
-		return []*command.Input{resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)}, nil
+		file := resultFile(name, job, out.Id, out.FileName, out.Sha256, out.Size, out.ContentType)
+		return []*command.Input{file}, s.checkPathOfFile(ctx, j, declared, out, member)
 	}
 	if lists != nil {
 		if in, err := s.collectionInput(ctx, j, declared, out, member, lists); in != nil || err != nil {
@@ -308,6 +309,25 @@ func (s *Service) filesOfResult(
 		return nil, invalidInput(name, "result %s of job %s has no file %q", out.Id, job, member)
 	}
 	return inputs, nil
+}
+
+// checkPathOfFile refuses a path after a result that is one file, unless it is the name or the path of that file.
+func (s *Service) checkPathOfFile(
+	ctx context.Context, j *Job, declared *definition.Input, out *command.Output, member string,
+) error {
+	if member == "" || member == out.FileName {
+		return nil
+	}
+	return s.eachMember(ctx, j, out.Id, func(f *command.File) error {
+		if f.Path == member {
+			return nil
+		}
+		return invalidInput(declared.Name, "result %s of job %s %s", out.Id, j.Id, isOnly(out.FileName, member))
+	})
+}
+
+func isOnly(file, member string) string {
+	return fmt.Sprintf("is only %q, so the path %.100q selects nothing; leave the path out", file, member)
 }
 
 func resultFile(name, job, result, file, sha256 string, size int64, contentType string) *command.Input {

@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
@@ -143,7 +144,7 @@ func (e *expansion) sourceProblem(input string, source *outline, result string) 
 	case !e.definition.Input(input).Takes(definition.FromJob):
 		return "this input does not take results of jobs"
 	}
-	return ""
+	return jobs.PathProblem(source.Definition, result)
 }
 
 func (e *expansion) readTable(t *userapi.RowsTable) {
