@@ -40,3 +40,44 @@ func TestPathThatSelectsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestFieldsOfAChange(t *testing.T) {
+	withProbes(t, func(w *chainWorld) {
+		for _, c := range []struct{ route, fields, phase, x, warning string }{
+			{"/parameters", "x=2 PHASE=RUN", "QUEUED", "2", ""},
+			{"/parameters?PHASE=RUN", "x=2 PHASE=RUN", "QUEUED", "2", ""},
+			{"/parameters", "x=2 PHASE=ABORT", "ABORTED", "2", ""},
+			{"/parameters", "x=2 PHASE=PENDING", "PENDING", "2", "PHASE"},
+			{"/parameters", "x=2 REUSE=true", "PENDING", "2", "REUSE"},
+			{"/parameters", "MAXREC=5", "PENDING", "1.5", "MAXREC"},
+			{"/phase", "PHASE=RUN x=2", "QUEUED", "2", ""},
+			{"/phase", "PHASE=RUN button=go", "QUEUED", "1.5", "button"},
+			{"/phase", "PHASE=ABORT x=2", "ABORTED", "1.5", "here: x"},
+			{"/executionduration", "EXECUTIONDURATION=60 x=2 PHASE=RUN", "QUEUED", "2", ""},
+		} {
+			job := w.draft("probe-2")
+			pairs := strings.Fields(strings.ReplaceAll(c.fields, "=", " "))
+			warning := w.PostAs(coordtest.Alice, w.path(job)+c.route, http.StatusSeeOther, pairs...).Header.Get(userapi.WarningHeader)
+			phase, x := w.View(job).Phase, w.GetAs(coordtest.Alice, w.path(job)+"/parameters/x").Text()
+			if phase != c.phase || x != c.x || !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
+				w.T.Errorf("%s with %s: got %s, x=%s and the warning %q; want %s, x=%s and %q",
+					c.route, c.fields, phase, x, warning, c.phase, c.x, c.warning)
+			}
+		}
+
+		job := w.draft("probe-2")
+		w.PostAs(coordtest.Alice, w.path(job)+"/parameters", http.StatusBadRequest, "x", "wrong", "PHASE", "RUN")
+		w.WantPhase(job, "PENDING")
+	})
+}
+
+func TestMixedSourcesOfAnInputWarn(t *testing.T) {
+	withProbes(t, func(w *chainWorld) {
+		change, err := w.submitNamed("mixed", "probe-2", "many=@a:A many=https://archive.example/b")
+		w.must(err)
+		w.WantWords(strings.Join(change.Notes, ""), "many", "results and URLs, then files")
+		if inputs := w.lease(w.rowJobs("mixed")[0]).Inputs; len(inputs) != 2 || inputs[1].FileName != "a" {
+			w.T.Errorf("the lease has %+v, want the upload last, as the warning says", inputs)
+		}
+	})
+}

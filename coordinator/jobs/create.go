@@ -259,6 +259,7 @@ func (s *Service) check(
 	if err := checkSizes(r); err != nil {
 		return nil, err
 	}
+	unused := unusedParts(d, r)
 	r, err := s.takeUploads(ctx, p, d, r)
 	if err != nil {
 		return nil, err
@@ -322,6 +323,7 @@ func (s *Service) check(
 	if err := cmp.Or(checkInputCount(out.inputs), s.checkCycle(ctx, r.For, out.inputs)); err != nil {
 		return nil, err
 	}
+	out.doubts = append(out.doubts, unused...)
 	return out, nil
 }
 

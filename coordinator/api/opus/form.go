@@ -1,7 +1,6 @@
 package opus
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
-	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/opus"
 	"consort/shared/setting"
@@ -43,14 +41,14 @@ func (dialect) ReadForm(
 	limits.AsSent = true
 	sent, err := request.ParseFormAndQuery(c, limits, store)
 	if err == nil && c.Params("name") != "" {
-		sent, err = oneParameter(c, sent)
+		sent, ignored, err = oneParameter(c, sent)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 
 	form, isNew := request.Pairs{}.Form(), c.Params("id") == ""
-	for _, name := range slices.Sorted(maps.Keys(sent.Values)) {
+	for _, name := range sent.Names() {
 		field, values, known := translateField(code, name, sent.Values[name])
 		if !known && isNew {
 			ignored = append(ignored, name)
@@ -105,24 +103,34 @@ func inBytes(text string) string {
 	return strconv.FormatInt(int64(size), 10) + " B"
 }
 
-// oneParameter returns the form that sets the parameter in the path to VALUE, which is text or a file.
-func oneParameter(c *fiber.Ctx, sent *request.Form) (*request.Form, error) {
+// oneParameter returns the form that sets the parameter in the path to VALUE, which is text or a file. Of the other
+// fields it keeps only PHASE.
+func oneParameter(c *fiber.Ctx, sent *request.Form) (form *request.Form, ignored []string, err error) {
 	name, err := request.Param(c, "name")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	form := request.Pairs{}.Form()
-	for field, values := range sent.Values {
-		if strings.EqualFold(field, "VALUE") {
-			form.Values[name] = append(form.Values[name], values...)
+	form, hasValue := request.Pairs{}.Form(), false
+	for _, field := range sent.Names() {
+		switch values := sent.Values[field]; strings.ToUpper(field) {
+		case "VALUE":
+			form.Values[name], hasValue = append(form.Values[name], values...), true
+		case "PHASE":
+			form.Values[field] = values
+		default:
+			ignored = append(ignored, field)
 		}
 	}
-	form.Files = slices.DeleteFunc(sent.Files, func(f jobs.Upload) bool { return !strings.EqualFold(f.Name, "VALUE") })
-	for i := range form.Files {
-		form.Files[i].Name = name
+	for _, file := range sent.Files {
+		if !strings.EqualFold(file.Name, "VALUE") {
+			ignored = append(ignored, file.Name)
+			continue
+		}
+		file.Name, hasValue = name, true
+		form.Files = append(form.Files, file)
 	}
-	if len(form.Values)+len(form.Files) == 0 {
-		return nil, httperror.BadRequest("VALUE is missing")
+	if !hasValue {
+		return nil, nil, httperror.BadRequest("VALUE is missing")
 	}
-	return form, nil
+	return form, ignored, nil
 }

@@ -295,3 +295,12 @@ func TestOrigins(t *testing.T) {
 		}
 	}
 }
+
+func TestPhaseComesWithAChange(t *testing.T) {
+	w := newWorld(t)
+	for route, field := range map[string]string{"/parameters": "table", "/parameters/table": "VALUE"} {
+		job := w.alice().post(w.list)
+		w.PostAs(coordtest.Alice, job+route, http.StatusSeeOther, field, "https://archive.example/t.csv", "PHASE", "RUN")
+		w.alice().wantText(job+"/phase", "QUEUED")
+	}
+}

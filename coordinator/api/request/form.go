@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -99,6 +101,9 @@ func (f *Form) Add(name, value string) {
 	}
 	f.Values[key] = append(f.Values[key], value)
 }
+
+// Names returns the names of the values, sorted.
+func (f *Form) Names() []string { return slices.Sorted(maps.Keys(f.Values)) }
 
 // TakeAll removes a parameter and returns its values.
 func (f *Form) TakeAll(name string) []string {

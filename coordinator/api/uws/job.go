@@ -2,6 +2,8 @@ package uws
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/gofiber/fiber/v2"
@@ -9,7 +11,10 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/command"
 	"consort/coordinator/jobs"
+	"consort/coordinator/state"
+	"consort/shared/definition"
 	"consort/shared/setting"
 	"consort/shared/uws"
 )
@@ -71,6 +76,7 @@ func (h *Handlers) postJob(c *fiber.Ctx) error {
 	if action != "DELETE" {
 		return httperror.BadRequest("only ACTION=DELETE is allowed here; POST to /phase or /parameters to change the job")
 	}
+	warnAboutFields(c, form.Names())
 	return h.deleteAndRedirect(c, t)
 }
 
@@ -90,7 +96,7 @@ func (h *Handlers) deleteAndRedirect(c *fiber.Ctx, t target) error {
 }
 
 func (h *Handlers) postPhase(c *fiber.Ctx) error {
-	_, t, err := h.readHead(c)
+	j, t, err := h.readHead(c)
 	if err != nil {
 		return err
 	}
@@ -102,19 +108,67 @@ func (h *Handlers) postPhase(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if phase != "RUN" && phase != "ABORT" {
+		return httperror.BadRequest("PHASE must be RUN or ABORT")
+	}
 
+	if phase == "RUN" {
+		if err := h.applyOtherFields(c, j, t, form); err != nil {
+			return err
+		}
+	}
+	warnAboutFields(c, form.Names())
+	return h.changePhase(c, t, phase)
+}
+
+// changePhase runs or aborts a job, and answers. Other phases change nothing.
+func (h *Handlers) changePhase(c *fiber.Ctx, t target, phase string) (err error) {
 	switch phase {
 	case "RUN":
 		err = h.Jobs.Run(request.Context(c), t.Principal, t.list, t.id)
 	case "ABORT":
 		err = h.Jobs.Abort(request.Context(c), t.Principal, t.list, t.id)
+	case "":
 	default:
-		return httperror.BadRequest("PHASE must be RUN or ABORT")
+		warnAboutFields(c, []string{"PHASE"})
 	}
 	if err != nil {
 		return err
 	}
 	return response.SeeOther(c, t.url)
+}
+
+// applyOtherFields takes the values and settings out of a form that was sent to another route than /parameters, and
+// gives them to a draft. Otherwise it would run without them. Unknown fields stay, because clients send some.
+func (h *Handlers) applyOtherFields(c *fiber.Ctx, j *state.Job, t target, form *request.Form) error {
+	if uws.Phase(j.Phase) != uws.Pending || len(form.Values) == 0 {
+		return nil
+	}
+	d, err := h.Definitions.OfJob(j.Definition, j.DefinitionVersion)
+	if err != nil {
+		return err
+	}
+	known := request.Pairs{}.Form()
+	for _, sent := range form.Names() {
+		name := h.Dialect.Parameter(d, sent)
+		if d.Parameter(name) != nil || d.Input(name) != nil || setting.Find(strings.ToUpper(name)) != nil ||
+			strings.HasPrefix(strings.ToLower(name), definition.ResourcePrefix) {
+			for _, value := range form.TakeAll(sent) {
+				known.Add(name, value)
+			}
+		}
+	}
+	if len(known.Values) == 0 {
+		return nil
+	}
+	return h.updateFromForm(c, t, known)
+}
+
+// warnAboutFields names the fields of a request that were not used.
+func warnAboutFields(c *fiber.Ctx, names []string) {
+	if len(names) > 0 {
+		warn(c, "these fields have no effect here: "+command.Clip(strings.Join(names, ", "), 200))
+	}
 }
 
 func (h *Handlers) postDuration(c *fiber.Ctx) error { return h.postField(c, setting.RunLimitField) }
@@ -123,7 +177,7 @@ func (h *Handlers) postDestruction(c *fiber.Ctx) error { return h.postField(c, s
 
 // postField changes one field of a job.
 func (h *Handlers) postField(c *fiber.Ctx, name string) error {
-	_, t, err := h.readHead(c)
+	j, t, err := h.readHead(c)
 	if err != nil {
 		return err
 	}
@@ -142,7 +196,20 @@ func (h *Handlers) postField(c *fiber.Ctx, name string) error {
 	if err := setting.Find(name).Set(&r.Values, []string{value}); err != nil {
 		return httperror.BadRequest(err.Error())
 	}
-	return h.updateJob(c, t, r)
+	phase := takePhase(form)
+	if err := h.applyOtherFields(c, j, t, form); err != nil {
+		return err
+	}
+	if err := h.updateJob(c, t, r); err != nil {
+		return err
+	}
+	warnAboutFields(c, form.Names())
+	return h.changePhase(c, t, phase)
+}
+
+// takePhase reads the PHASE that comes with a change of a job. Some clients send it both in the query and in the body.
+func takePhase(form *request.Form) string {
+	return strings.Join(slices.Compact(form.TakeAll("PHASE")), ",")
 }
 
 func (h *Handlers) updateJob(c *fiber.Ctx, t target, r jobs.Request) error {
@@ -152,5 +219,5 @@ func (h *Handlers) updateJob(c *fiber.Ctx, t target, r jobs.Request) error {
 	}
 	linkRetracted(c, updated.Retracted)
 	warnAboutValues(c, updated.Doubts)
-	return response.SeeOther(c, t.url)
+	return nil
 }

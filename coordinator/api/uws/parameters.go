@@ -86,6 +86,7 @@ func nthInput(j *jobs.Job, name string, n int) *command.Input {
 }
 
 // PostParameters changes parameters and inputs of a job that is PENDING (UWS 1.1, section 2.2.3.4).
+// With PHASE=RUN, it then runs the job.
 func (h *Handlers) PostParameters(c *fiber.Ctx) error {
 	t, err := h.changeableTarget(c)
 	if err != nil {
@@ -97,11 +98,16 @@ func (h *Handlers) PostParameters(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	form, _, err := h.readJobForm(c, uploads, j.Definition+"@"+j.DefinitionVersion)
+	form, ignored, err := h.readJobForm(c, uploads, j.Definition+"@"+j.DefinitionVersion)
 	if err != nil {
 		return err
 	}
-	return h.updateFromForm(c, t, form)
+	phase := takePhase(form)
+	if err := h.updateFromForm(c, t, form); err != nil {
+		return err
+	}
+	warnAboutFields(c, ignored)
+	return h.changePhase(c, t, phase)
 }
 
 // putParameter sets one parameter, or the file of one input, to the body of the request.
@@ -120,7 +126,10 @@ func (h *Handlers) putParameter(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return h.updateFromForm(c, t, form)
+	if err := h.updateFromForm(c, t, form); err != nil {
+		return err
+	}
+	return response.SeeOther(c, t.url)
 }
 
 func (h *Handlers) readParameterBody(c *fiber.Ctx, t target, name string, store *jobs.Uploads) (*request.Form, error) {
