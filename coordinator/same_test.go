@@ -226,3 +226,21 @@ func TestReuseOfTheFirstRelease(t *testing.T) {
 		w.WantWords(answer.Header.Get(userapi.WarningHeader), "computed with the spelling 2e")
 	}, func(c *coordinator.Config) { c.Version = "" })
 }
+
+func TestKeptRowsWithURLsWarn(t *testing.T) {
+	withProbes(t, func(w *chainWorld) {
+		for name, fields := range map[string]string{"url": "one=https://archive.example/a", "file": "one=@a:A"} {
+			for _, isKept := range []bool{false, true} {
+				change, err := w.submitNamed(name, "probe-2", fields)
+				w.must(err)
+				warns := strings.Contains(strings.Join(change.Notes, ""), "URLs of 1 kept row")
+				if want := isKept && name == "url"; warns != want {
+					w.T.Errorf("%s, kept %v: got the notes %q, want a warning: %v", fields, isKept, change.Notes, want)
+				}
+				if !isKept {
+					w.complete(w.rowJobs(name)[0])
+				}
+			}
+		}
+	})
+}

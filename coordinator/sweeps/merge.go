@@ -28,6 +28,7 @@ type merger struct {
 
 	differences []string
 	expired     int
+	fetched     int // rows that stay with what they got from a URL
 }
 
 const maxDifferences = 5
@@ -67,6 +68,10 @@ func (m *merger) merge(mayReplace bool) error {
 	if m.expired > 0 {
 		m.note("the files of %s have expired; to compute one again, delete its job and submit again",
 			count(m.expired, "completed row"))
+	}
+	if m.fetched > 0 {
+		m.note("the files behind the URLs of %s were not compared, and may have changed; to fetch them again, delete "+
+			"the row's job and submit again, or choose another name", count(m.fetched, "kept row"))
 	}
 	return nil
 }
@@ -199,6 +204,27 @@ func (m *merger) keep(r planRow, state *Row, isAsked bool) {
 	if isAsked && state.Phase == uws.Completed && state.Expired {
 		m.expired++
 	}
+	if isAsked && (state.Phase == uws.Completed || state.Phase == uws.Executing) && m.fetchesInput(&r) {
+		m.fetched++
+	}
+}
+
+// fetchesInput reports whether a site fetches an input of a row from a URL, also for an identifier or a default.
+func (m *merger) fetchesInput(r *planRow) bool {
+	for i := range m.definition.Inputs {
+		in := &m.definition.Inputs[i]
+		items := m.next.given(r, in.Name)
+		if len(items) == 0 && in.Default != "" {
+			items = []item{{Text: in.Default}}
+		}
+		for _, it := range items {
+			ref := in.ParseReference(it.Text)
+			if it.SHA256 == "" && it.Sweep == "" && ref.Kind != definition.FromJob && !in.IsText(ref) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func keepResources(changes map[string][]string) map[string][]string {
