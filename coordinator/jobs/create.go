@@ -144,7 +144,15 @@ func (s *Service) Check(
 	if err != nil {
 		return nil, err
 	}
-	return checked.doubts, nil
+	return append(checked.doubts, RetractionDoubts(s.retracted("", checked.inputs))...), nil
+}
+
+// RetractionDoubts returns Created.Retracted as warnings, for answers that have no links.
+func RetractionDoubts(retracted []string) (doubts []definition.Problem) {
+	for _, entity := range retracted {
+		doubts = append(doubts, definition.Problem{Name: "input " + entity, Why: "was retracted"})
+	}
+	return doubts
 }
 
 // prepare checks a request and returns the command that creates the job, and Created.Doubts.

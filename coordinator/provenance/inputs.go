@@ -165,6 +165,9 @@ func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]In
 		if err != nil {
 			return err
 		}
+		if err := addRetractionsOfInputs(v, inputs); err != nil {
+			return err
+		}
 		for _, in := range inputs {
 			if in.isMember && in.hidden {
 				continue
@@ -173,9 +176,6 @@ func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]In
 				id := s.redactedID(p, node{fileNode, in.local}).String()
 				files = append(files, InputFile{Role: in.role, ID: id, Hidden: true})
 				continue
-			}
-			if in.info.Retracted, err = currentRetraction(v, in.local); err != nil {
-				return err
 			}
 			if in.isMember && in.info.Retracted == nil {
 				continue
@@ -187,4 +187,32 @@ func (s *Service) Inputs(ctx context.Context, p auth.Principal, id string) ([]In
 		return nil
 	})
 	return files, err
+}
+
+// addRetractionsOfInputs sets info.Retracted. A collection that is not retracted itself gets the retraction of one of its
+// files, with a reason that names the file.
+func addRetractionsOfInputs(v *state.View, inputs []jobInput) error {
+	var collections []string
+	for _, in := range inputs {
+		if in.info.Collection && in.info.Job != "" {
+			collections = append(collections, in.local)
+		}
+	}
+	members, err := v.RetractedMembers(collections)
+	if err != nil {
+		return err
+	}
+
+	for i := range inputs {
+		in := &inputs[i]
+		if in.info.Retracted, err = currentRetraction(v, in.local); err != nil {
+			return err
+		}
+		if some := members[in.local]; in.info.Retracted == nil && len(some) > 0 {
+			r := newRetraction(some[0])
+			r.Reason = "its file " + r.Entity + ": " + r.Reason
+			in.info.Retracted = &r
+		}
+	}
+	return nil
 }

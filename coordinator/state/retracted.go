@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -9,19 +10,80 @@ import (
 	"consort/shared/prov"
 )
 
-// Retracted returns the retracted entities among the files that a job used directly or produced. In collections it
-// looks only at the first maxReuseFiles files.
+// Retracted returns the retracted entities among the files that a job used directly or produced. In collections that
+// it produced, it looks only at the first maxReuseFiles files.
 func (v *View) Retracted(j *Job) ([]string, error) {
 	if some, _, err := v.Retractions(nil, 1); err != nil || len(some) == 0 {
 		return nil, err
 	}
-	return findRetracted(j, v.getRecord)
+	found, err := findRetracted(j, v.getRecord)
+	if err != nil {
+		return nil, err
+	}
+	spec := new(Spec)
+	if _, err := v.getRecord(keySpec(j.Id), spec); err != nil {
+		return nil, err
+	}
+	gathered, err := v.Gathered(j.Id, spec)
+	if err != nil {
+		return nil, err
+	}
+	return v.addRetractedMembers(found, append(gathered, spec.Inputs...))
 }
 
-// RetractedInputs returns the retracted entities among inputs. Inputs by URL are left out: their content is not known
-// yet.
+// RetractedInputs returns the retracted entities among inputs, and among the files of those that are collections.
+// Inputs by URL are left out: their content is not known yet.
 func (v *View) RetractedInputs(inputs []*command.Input) ([]string, error) {
-	return onlyRetracted(entitiesOfInputs(inputs), v.getRecord)
+	found, err := onlyRetracted(entitiesOfInputs(inputs), v.getRecord)
+	if err != nil {
+		return nil, err
+	}
+	return v.addRetractedMembers(found, inputs)
+}
+
+func (v *View) addRetractedMembers(found []string, inputs []*command.Input) ([]string, error) {
+	var collections []string
+	for _, in := range inputs {
+		if in.Folder != nil && in.FromJob != "" {
+			collections = append(collections, entityOfInput(in))
+		}
+	}
+	members, err := v.RetractedMembers(collections)
+	for _, collection := range collections {
+		for _, r := range members[collection] {
+			if !slices.Contains(found, r.Entity) {
+				found = append(found, r.Entity)
+			}
+		}
+	}
+	return found, err
+}
+
+// RetractedMembers returns some retractions in force of the files in collections, or in folders of them. Both are named
+// by the local names of their entities. It reads all retractions, which are far fewer than a collection can have files.
+func (v *View) RetractedMembers(collections []string) (map[string][]*Retraction, error) {
+	const pageSize, maxOfEach = 1000, 20
+	slash := strings.Trim(prov.Escape("a/a"), "a")
+	members := make(map[string][]*Retraction, len(collections))
+	for _, collection := range collections {
+		members[collection] = nil
+	}
+
+	var cursor []byte
+	for more := len(collections) > 0; more; more = cursor != nil {
+		page, next, err := v.Retractions(cursor, pageSize)
+		if cursor = next; err != nil {
+			return nil, err
+		}
+		for _, r := range page {
+			for end := strings.LastIndex(r.Entity, slash); end > 0; end = strings.LastIndex(r.Entity[:end], slash) {
+				if have, isAsked := members[r.Entity[:end]]; isAsked && r.WithdrawnUs == 0 && len(have) < maxOfEach {
+					members[r.Entity[:end]] = append(have, r)
+				}
+			}
+		}
+	}
+	return members, nil
 }
 
 func (v *View) getRecord(k key, m proto.Message) (bool, error) { return readRecord(v.txn, k, m) }

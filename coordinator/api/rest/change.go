@@ -77,7 +77,7 @@ func (h *Handlers) create(c *fiber.Ctx, r userapi.CreateJob, files []jobs.Upload
 		return err
 	}
 
-	saved, err := h.savedJob(c, created.ID, created.Doubts)
+	saved, err := h.savedJob(c, created.ID, append(created.Doubts, jobs.RetractionDoubts(created.Retracted)...))
 	if err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (h *Handlers) changeJob(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	saved, err := h.savedJob(c, j.Id, updated.Doubts)
+	saved, err := h.savedJob(c, j.Id, append(updated.Doubts, jobs.RetractionDoubts(updated.Retracted)...))
 	if err != nil {
 		return err
 	}

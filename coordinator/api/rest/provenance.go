@@ -496,6 +496,11 @@ func (h *Handlers) addInputProvenance(c *fiber.Ctx, j *userapi.Job) error {
 			in.SHA256, in.Size = g.SHA256, g.Size
 		}
 	}
+	for i := range j.Inputs { // what is left are the retracted results that inputs have gathered
+		if in, left := &j.Inputs[i], byRole[j.Inputs[i].Name]; in.Source == "sweep" && in.Retracted == nil && len(left) > 0 {
+			in.Retracted = retractionView(left[0].Retracted)
+		}
+	}
 	return nil
 }
 

@@ -1,0 +1,55 @@
+package coordinator_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/prov"
+	"consort/shared/userapi"
+)
+
+func TestCollectionWithARetractedFile(t *testing.T) {
+	withProbes(t, func(w *chainWorld) {
+		source := w.submit("strict")
+		w.complete(source, coordtest.Output{Output: "files", Path: "out/a/1"}, coordtest.Output{Output: "files", Path: "out/ab/2"})
+		files, entity := "consort:"+source+"/files", prov.MemberID(source, "files", "out/ab/2").String()
+		earlier := w.submit("probe-2", "many", files)
+		w.complete(earlier)
+		retract := func(r userapi.Retract) {
+			_, err := w.alice().Retract(w.T.Context(), r)
+			w.must(err)
+		}
+		check := func(ref string, want bool) (reusedFrom string) {
+			w.T.Helper()
+			a := w.PostAs(coordtest.Alice, "/rest/probe-2", http.StatusSeeOther, "many", ref, "PHASE", "RUN", "REUSE", "true")
+			job, links := w.View(a.Header.Get("Location")), strings.Join(a.Header.Values("Link"), " ")
+			if strings.Contains(links, userapi.RelRetracted) != want || (job.Inputs[0].Retracted != nil) != want {
+				w.T.Errorf("%s: got the links %q and the input %+v, want a retraction: %v", ref, links, job.Inputs[0], want)
+			}
+			return job.ReusedFrom
+		}
+
+		retract(userapi.Retract{Entity: entity, Reason: "a cloud"})
+		if from := check(files, true); from != "" {
+			w.T.Errorf("the results of %s were reused, want a new run", from)
+		}
+		check(files+"/out/ab", true)
+		check(files+"/out/a", false)
+		w.WantWords(w.View(earlier).Inputs[0].Retracted.Reason, entity, "a cloud")
+
+		change, err := w.submitNamed("named", "probe-2", "many="+files)
+		w.must(err)
+		w.WantWords(strings.Join(change.Notes, ""), entity, "was retracted")
+		w.WantWords(w.Do(coordtest.Request{
+			Method: http.MethodPost, Path: "/api/v1/jobs", Token: coordtest.Alice, Type: "application/json",
+			Body: strings.NewReader(`{"definition": "probe-2", "values": {"many": ["` + files + `"]}}`),
+		}).Text(), "was retracted")
+
+		retract(userapi.Retract{Entity: entity, Withdraw: true})
+		if from := check(files, false); from != earlier {
+			w.T.Errorf("after the withdrawal, the results are those of %q, want %s", from, earlier)
+		}
+	})
+}
