@@ -1,12 +1,15 @@
 package coordinator_test
 
 import (
+	"archive/zip"
+	"io/fs"
 	"net/http"
 	"strings"
 	"testing"
 
 	"consort/coordinator/coordtest"
 	"consort/shared/prov"
+	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
 
@@ -50,6 +53,30 @@ func TestCollectionWithARetractedFile(t *testing.T) {
 		retract(userapi.Retract{Entity: entity, Withdraw: true})
 		if from := check(files, false); from != earlier {
 			w.T.Errorf("after the withdrawal, the results are those of %q, want %s", from, earlier)
+		}
+	})
+}
+
+func TestNotesAreInTheProvenance(t *testing.T) {
+	withProbes(t, func(w *chainWorld) {
+		notes := []string{"core.1 was left out", "the log was cut"}
+		job := w.submit("probe-2")
+		w.lease(job).Commit(siteapi.Facts{Notes: notes}, coordtest.MainOutput("done"))
+		for _, id := range []string{job, w.submit("probe-2", "REUSE", "true")} {
+			get := func(format string) string {
+				path := "/provsap?ID=job:" + id + "&RESPONSEFORMAT=" + format
+				return w.Want(http.StatusOK, w.GetAs(coordtest.Alice, path)).Text()
+			}
+			for _, format := range []string{"PROV-JSON", "PROV-XML", "PROV-N"} {
+				w.WantWords(get(format), append(notes, "fed:note")...)
+			}
+
+			data := get("RO-CRATE")
+			crate, err := zip.NewReader(strings.NewReader(data), int64(len(data)))
+			w.must(err)
+			metadata, err := fs.ReadFile(crate, "ro-crate-metadata.json")
+			w.must(err)
+			w.WantWords(string(metadata), notes...)
 		}
 	})
 }

@@ -22,6 +22,9 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.Reason = j.Reason
 	facts.FormerID, facts.RanElsewhere = j.Former.GetId(), j.RanElsewhere()
 	facts.ReusedFrom, facts.Replaces, facts.ReplacedBy = j.ReusedFrom, j.Replaces, j.ReplacedBy
+	if j.NotesInProvenance {
+		facts.Notes = j.Notes()
+	}
 	if j.Failure != nil {
 		facts.Error = &prov.Failure{Class: j.Failure.Class, Message: j.Failure.Message}
 	}

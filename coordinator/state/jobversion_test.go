@@ -17,3 +17,17 @@ func TestJobVersionNeedsItsLevel(t *testing.T) {
 	w.ok(&command.FeatureLevel{Level: command.LevelJobVersions})
 	w.ok(create)
 }
+
+// TestNotesEnterProvenanceFromTheirLevel: a job that has ended before stays as it is when the level rises.
+func TestNotesEnterProvenanceFromTheirLevel(t *testing.T) {
+	w := newTestStore(t).setUp()
+	w.ok(&command.FeatureLevel{Level: command.LevelThirdRelease - 1})
+	w.ok(createJob(1))
+	w.ok(createJob(2))
+	w.ok(&command.AbortJob{Id: jobID(1)})
+
+	w.ok(&command.FeatureLevel{Level: command.LevelThirdRelease})
+	w.ok(&command.AbortJob{Id: jobID(1)})
+	w.ok(&command.AbortJob{Id: jobID(2)})
+	diff(t, []bool{false, true}, []bool{w.head(jobID(1)).NotesInProvenance, w.head(jobID(2)).NotesInProvenance})
+}

@@ -230,6 +230,9 @@ func (b *builder) addJob() {
 		l.addExit(d)
 	}
 	l.addFailure(job.Error)
+	for _, note := range job.Notes {
+		l.addText(fedTerm("note"), note)
+	}
 	if job.ReusedFrom != "" {
 		l.add(typeCachedFrom, Name(JobID(job.ReusedFrom)))
 	} else if _, wereUsed := b.usageTime(); !wereUsed {

@@ -33,6 +33,8 @@ type Job struct {
 	Logs        []Log        `json:"logs,omitempty"`
 	Coordinator Program      `json:"controller,omitzero"`
 	Error       *Failure     `json:"error,omitempty"`
+	// Notes say what was left out, renamed, cut or ended.
+	Notes []string `json:"notes,omitempty"`
 	// Destroyed is when the files of the job were deleted, and Reason why.
 	Destroyed time.Time `json:"destroyed,omitzero"`
 	Reason    string    `json:"reason,omitempty"`

@@ -188,6 +188,9 @@ func (p *plan) addExecutionDetails(g *entityWriter) []string {
 			add("#image-digest", "digest of the container image", a.Image)
 		}
 	}
+	for i, note := range p.Job.Notes {
+		add("#note-"+strconv.Itoa(i+1), "note", note)
+	}
 	if from := p.Job.ReusedFrom; from != "" {
 		add("#reused-from", "job whose results these are", p.iri(prov.JobID(from)))
 	}
