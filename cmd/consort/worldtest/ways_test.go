@@ -33,8 +33,11 @@ func TestWaysAgree(t *testing.T) {
 func TestWaysAgreeInSlurm(t *testing.T) {
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Lines: []string{
 		"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE",
-		"PartitionName=narrow Nodes=ALL MaxCPUsPerNode=1", // with room for all, each runner would take one attempt
+		"PartitionName=narrow Nodes=ALL MaxCPUsPerNode=1",
 	}})
+	// One core: with more, each attempt could get a runner of its own.
+	node := strings.Fields(cluster.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0]
+	cluster.Run("scontrol", "update", "PartitionName=narrow", "Nodes="+node)
 	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	compareWays(t, cluster, 4)
 }
