@@ -248,19 +248,23 @@ func (o *observatory) followLink(link string) (answer string) {
 
 // send returns the body of an answer, after its status unless that is 200. Of an RO-Crate, it returns the metadata.
 func (o *observatory) send(client *http.Client, request *http.Request) string {
-	response, err := client.Do(request.WithContext(o.Context()))
-	o.must(err)
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	o.must(err)
-
-	if response.StatusCode != http.StatusOK {
-		return fmt.Sprintf("status %d: %s", response.StatusCode, body)
+	status, body := o.exchange(client, request)
+	if status != http.StatusOK {
+		return fmt.Sprintf("status %d: %s", status, body)
 	}
 	if crate, err := zip.NewReader(bytes.NewReader(body), int64(len(body))); err == nil {
 		return o.crateMetadata(crate)
 	}
 	return string(body)
+}
+
+func (o *observatory) exchange(client *http.Client, request *http.Request) (status int, body []byte) {
+	response, err := client.Do(request.WithContext(o.Context()))
+	o.must(err)
+	defer response.Body.Close()
+	body, err = io.ReadAll(response.Body)
+	o.must(err)
+	return response.StatusCode, body
 }
 
 // crateMetadata leaves out size and hash of the crate's copies of the provenance, which other questions compare.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"consort/shared/testenv"
@@ -16,14 +17,24 @@ import (
 // TestReleases lets the programs of each released commit do real work, and replaces them by those of today.
 func TestReleases(t *testing.T) {
 	t.Parallel()
-	for _, release := range testenv.Releases(t) {
-		t.Run(release.Version()+" on one node", func(t *testing.T) {
+	releases := testenv.Releases(t)
+	for _, scenario := range []struct {
+		name     string
+		releases []testenv.Release
+		run      func(*testing.T, testenv.Release)
+	}{
+		{"one node", releases, upgradeOneNode},
+		{"three nodes", releases, upgradeThreeNodes},
+		{"study", releases[1:], upgradeStudy},
+	} {
+		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
-			upgradeOneNode(t, release)
-		})
-		t.Run(release.Version()+" on three nodes", func(t *testing.T) {
-			t.Parallel()
-			upgradeThreeNodes(t, release)
+			// The releases mostly wait, so they share one of the places of -parallel.
+			var all sync.WaitGroup
+			for _, release := range scenario.releases {
+				all.Go(func() { t.Run(release.Version(), func(t *testing.T) { scenario.run(t, release) }) })
+			}
+			all.Wait()
 		})
 	}
 }
@@ -34,36 +45,13 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 	backup := filepath.Join(o.dir, "consort.backup")
 	o.asOperator("cluster", "backup", backup)
 	before := o.oldAnswers(s.questions(o))
-	o.coordinator.stop()
-
-	t.Log("the new programs restore the backup; the new client uses the saved login")
-	o.programs, o.client = o.today, o.today.Consort
-	data, kept := filepath.Join(o.dir, "coordinator"), filepath.Join(o.dir, "kept")
-	restore := func() {
-		o.asOperator("cluster", "restore", backup, "--data", data)
-		o.startCoordinator(t, "")
-	}
-	o.must(os.Rename(data, kept))
-	restore()
-	o.wantAnswers(before)
-	o.coordinator.stop()
-
-	t.Log("the new coordinator opens the data folder; the agents and the client are still old")
-	o.must(os.RemoveAll(data))
-	o.must(os.Rename(kept, data))
-	o.startCoordinator(t, "")
-	o.client = o.old.Consort
-	o.wantAnswers(before)
+	o.upgradeCoordinator(backup, before, before)
 	o.continueWithOldPrograms(s)
 
-	t.Log("the new agents open the journals")
-	o.client = o.today.Consort
-	for _, site := range o.sites {
-		site.agent.stop()
-		o.startSite(site, o.today)
-	}
+	o.upgradeAgentsAndClient()
 	o.continueWithNewPrograms(s)
 	o.raiseLevel()
+	o.wantExamples()
 	o.wantCounted(s.completed)
 	o.wantAnswers(before.about(s.completed, s.chained, s.failed, s.aborted, s.archived))
 
@@ -73,9 +61,65 @@ func upgradeOneNode(t *testing.T, release testenv.Release) {
 
 	t.Log("a job runs from the restored backup, with its file and its secret")
 	o.coordinator.stop()
-	o.must(errors.Join(os.RemoveAll(data), os.RemoveAll(filepath.Join(o.dir, s.draft))))
-	restore()
+	o.must(errors.Join(os.RemoveAll(o.dataFolder()), os.RemoveAll(filepath.Join(o.dir, s.draft))))
+	o.restore(backup)
 	o.runDraft(s.draft)
+}
+
+func (o *observatory) dataFolder() string { return filepath.Join(o.dir, "coordinator") }
+
+func (o *observatory) restore(backup string) {
+	o.asOperator("cluster", "restore", backup, "--data", o.dataFolder())
+	o.startCoordinator(o, "")
+}
+
+// upgradeCoordinator checks today's coordinator with a backup of the release, and then with its data folder.
+func (o *observatory) upgradeCoordinator(backup string, inBackup, inFolder answers) {
+	o.Log("the new programs restore the backup; the new client uses the saved login")
+	o.coordinator.stop()
+	o.programs, o.client = o.today, o.today.Consort
+	kept := filepath.Join(o.dir, "kept")
+	o.must(os.Rename(o.dataFolder(), kept))
+	o.restore(backup)
+	o.wantAnswers(inBackup)
+	o.coordinator.stop()
+
+	o.Log("the new coordinator opens the data folder; the agents and the client are still old")
+	o.must(os.RemoveAll(o.dataFolder()))
+	o.must(os.Rename(kept, o.dataFolder()))
+	o.startCoordinator(o, "")
+	o.client = o.old.Consort
+	o.wantAnswers(inFolder)
+}
+
+func (o *observatory) upgradeAgentsAndClient() {
+	o.Log("the new agents open the journals")
+	o.client = o.today.Consort
+	for _, site := range o.sites {
+		site.agent.stop()
+		o.startSite(site, o.today)
+	}
+}
+
+// wantOutput waits until a command of the operator prints a text, as output or as a message.
+func (o *observatory) wantOutput(want string, args ...string) {
+	o.Helper()
+	argv := append([]string{"sh", "-c", `exec "$0" "$@" 2>&1`, o.client, "--token", operatorToken}, args...)
+	eventually(o, fmt.Sprintf("%q prints %q", args, want), func() error {
+		got, err := o.execute("", argv...)
+		o.must(err)
+		if !strings.Contains(got, want) {
+			return fmt.Errorf("it prints %s", got)
+		}
+		return nil
+	})
+}
+
+// wantExamples checks that the site "local" still runs the examples. Its policy allows only those of the release.
+func (o *observatory) wantExamples() {
+	o.wantOutput("(waits for local", "definition", "ls")
+	o.submitAt("local", "probe", "--wait")
+	o.submitPeriodogram("--wait")
 }
 
 func (o *observatory) runDraft(job string) {
@@ -163,6 +207,8 @@ func upgradeThreeNodes(t *testing.T, release testenv.Release) {
 
 	o.client = o.today.Consort
 	o.raiseLevel()
+	o.wantExamples()
+	o.wantOutput("site local has an old agent, version "+release.Version(), "cluster", "attention")
 	o.finish(running)
 	o.wantAnswers(before.about(ended))
 	o.asOperator("cluster", "verify")

@@ -33,9 +33,10 @@ type observatory struct {
 }
 
 type releaseSite struct {
-	dir   string
-	enter []string // beginning of the agent's command line
-	agent *process
+	dir     string
+	enter   []string // beginning of the agent's command line
+	program string   // consort-agent
+	agent   *process
 }
 
 // releaseHost is an address of this machine on which no other test opens ports, so a node gets its ports back.
@@ -151,16 +152,13 @@ func (o *observatory) field(object, name string) string {
 
 // addSite enrols and starts an agent of the release.
 func (o *observatory) addSite(name, batchSystem string, enter ...string) *releaseSite {
-	site := &releaseSite{dir: filepath.Join(o.dir, name), enter: enter}
-	agent := func(input string, args ...string) {
-		_, err := o.execute(input, slices.Concat(enter, []string{o.old.Agent}, args)...)
-		o.must(err)
-	}
-	agent(o.field(o.asOperator("site", "add", name, "-o", "json"), "token"),
+	site := &releaseSite{dir: filepath.Join(o.dir, name), enter: enter, program: o.old.Agent}
+	o.atSite(site, o.field(o.asOperator("site", "add", name, "-o", "json"), "token"),
 		"enroll", "--server", o.url, "--token-file", "-", "--batch", batchSystem, "--slots", "8", "--dir", site.dir)
-	for _, code := range []string{"gate", "periodogram", "fold", "probe", "many"} {
-		agent("", "allow", code, "--yes", "--config", site.configFile())
+	if o.release != testenv.Releases(o)[0] { // the first release has no grants
+		o.asOperator("definition", "grant", "gate", "--site", name)
 	}
+	o.allow(site, "gate", "periodogram", "fold", "probe", "many")
 	if batchSystem == "local" { // it would offer only as many cores as this machine has
 		text, err := os.ReadFile(site.configFile())
 		o.must(err)
@@ -172,10 +170,26 @@ func (o *observatory) addSite(name, batchSystem string, enter ...string) *releas
 	return site
 }
 
+// atSite runs a command of the site's agent.
+func (o *observatory) atSite(site *releaseSite, input string, args ...string) {
+	o.Helper()
+	_, err := o.execute(input, slices.Concat(site.enter, []string{site.program}, args)...)
+	o.must(err)
+}
+
+// allow allows the current versions of codes at a site.
+func (o *observatory) allow(site *releaseSite, codes ...string) {
+	o.Helper()
+	for _, code := range codes {
+		o.atSite(site, "", "allow", code, "--yes", "--config", site.configFile())
+	}
+}
+
 func (s *releaseSite) configFile() string { return filepath.Join(s.dir, "agent.toml") }
 
 func (o *observatory) startSite(site *releaseSite, programs testenv.Programs) {
-	argv := []string{programs.Agent, "run", "--config", site.configFile(), "--log-level", "debug"}
+	site.program = programs.Agent
+	argv := []string{site.program, "run", "--config", site.configFile(), "--log-level", "debug"}
 	site.agent = launch(o, "", slices.Concat(site.enter, argv)...)
 }
 
@@ -235,14 +249,20 @@ func (o *observatory) checkJob(job, want string) error {
 	return nil
 }
 
-// wantResult waits until a job of gate is completed, and checks that its answer contains a text.
+// wantResult is wantFile for the answer of gate and similar codes.
 func (o *observatory) wantResult(job, want string) {
+	o.Helper()
+	o.wantFile(job, "answer.txt", want)
+}
+
+// wantFile waits until a job is completed, and checks that one of its files contains a text.
+func (o *observatory) wantFile(job, name, want string) {
 	o.Helper()
 	o.asAda("job", "wait", job)
 	o.asAda("job", "results", "get", job, "-d", job)
-	got, err := os.ReadFile(filepath.Join(o.dir, job, "answer.txt"))
+	got, err := os.ReadFile(filepath.Join(o.dir, job, name))
 	if err != nil || !strings.Contains(string(got), want) {
-		o.Errorf("the answer of job %s is %q (%v), want %q in it", job, got, err, want)
+		o.Errorf("%s of job %s is %q (%v), want %q in it", name, job, got, err, want)
 	}
 }
 
