@@ -61,7 +61,7 @@ func TestNotesAreInTheProvenance(t *testing.T) {
 	withProbes(t, func(w *chainWorld) {
 		notes := []string{"core.1 was left out", "the log was cut"}
 		job := w.submit("probe-2")
-		w.lease(job).Commit(siteapi.Facts{Notes: notes}, coordtest.MainOutput("done"))
+		w.lease(job).Commit(siteapi.Facts{Notes: notes, Usage: &siteapi.Usage{WallSeconds: 5}}, coordtest.MainOutput("done"))
 		for _, id := range []string{job, w.submit("probe-2", "REUSE", "true")} {
 			get := func(format string) string {
 				path := "/provsap?ID=job:" + id + "&RESPONSEFORMAT=" + format
@@ -69,6 +69,10 @@ func TestNotesAreInTheProvenance(t *testing.T) {
 			}
 			for _, format := range []string{"PROV-JSON", "PROV-XML", "PROV-N"} {
 				w.WantWords(get(format), append(notes, "fed:note")...)
+			}
+
+			if strings.Contains(get("PROV-N"), "cpuSeconds") {
+				t.Error("the provenance has a CPU time, want none: the site has not measured it")
 			}
 
 			data := get("RO-CRATE")

@@ -22,7 +22,7 @@ func addStatus(facts *prov.Job, j *jobs.Job) {
 	facts.Reason = j.Reason
 	facts.FormerID, facts.RanElsewhere = j.Former.GetId(), j.RanElsewhere()
 	facts.ReusedFrom, facts.Replaces, facts.ReplacedBy = j.ReusedFrom, j.Replaces, j.ReplacedBy
-	if j.NotesInProvenance {
+	if j.EndedFromLevel12 {
 		facts.Notes = j.Notes()
 	}
 	if j.Failure != nil {
@@ -208,6 +208,9 @@ func addAttempts(facts *prov.Job, j *jobs.Job, attempts []*state.Attempt) {
 		}
 		if reported.GetUsage() != nil {
 			attempt.CPUSeconds, attempt.WallSeconds = &reported.Usage.CpuSeconds, &reported.Usage.WallSeconds
+			if j.EndedFromLevel12 && reported.Usage.CpuSeconds == 0 { // the site has not measured it
+				attempt.CPUSeconds = nil
+			}
 		}
 		attempt.Continues = a.Continues
 		if c := a.Checkpoint; c != nil {

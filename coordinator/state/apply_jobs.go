@@ -461,7 +461,7 @@ func (t *tx) abort(j *Job, reason string, overRunLimit bool) *Job {
 func (t *tx) endJob(j *Job, p uws.Phase, reason string) {
 	setPhase(j, p)
 	j.EndedUs, j.Reason, j.NotBeforeUs = t.now, command.Clip(reason, maxReason), 0
-	j.Waiting, j.NotesInProvenance = false, levelOf(t.batch.meta) >= command.LevelThirdRelease
+	j.Waiting, j.EndedFromLevel12 = false, levelOf(t.batch.meta) >= command.LevelThirdRelease
 	t.keepResults(j)
 	t.dropCheckpoint(j)
 	if !j.HasSecrets {

@@ -29,5 +29,5 @@ func TestNotesEnterProvenanceFromTheirLevel(t *testing.T) {
 	w.ok(&command.FeatureLevel{Level: command.LevelThirdRelease})
 	w.ok(&command.AbortJob{Id: jobID(1)})
 	w.ok(&command.AbortJob{Id: jobID(2)})
-	diff(t, []bool{false, true}, []bool{w.head(jobID(1)).NotesInProvenance, w.head(jobID(2)).NotesInProvenance})
+	diff(t, []bool{false, true}, []bool{w.head(jobID(1)).EndedFromLevel12, w.head(jobID(2)).EndedFromLevel12})
 }
