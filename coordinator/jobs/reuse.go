@@ -10,9 +10,11 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/prov"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 
@@ -158,15 +160,22 @@ func didTheSame(
 	v *state.View, d *definition.Definition, j *state.Job, body *command.CreateJob, isRespelt bool,
 ) (bool, error) {
 	spec, err := v.Spec(j.Id)
-	if err != nil || isRespelt && spec.CoordinatorVersion != "" {
+	if err != nil || isRespelt && spec.CoordinatorVersion != "" || mayHaveOverwrittenInput(d, j, spec) {
 		return false, err
 	}
 	made, err := v.Attempt(j.Id, j.ResultsEpoch)
-	if err != nil {
+	isDoubt := func(note string) bool { return strings.HasPrefix(note, siteapi.DoubtNote) }
+	if err != nil || slices.ContainsFunc(made.Facts.GetNotes(), isDoubt) {
 		return false, ignoreNotFound(err)
 	}
 	did := work{spec.Parameters, state.ReceivedInputs(spec, made.Facts)}
 	return isSameWork(d, did, work{body.Parameters, body.Inputs}), nil
+}
+
+// mayHaveOverwrittenInput reports whether an older agent may have put an input of a job at the path of an output. Its
+// code then found another folder than it would find today.
+func mayHaveOverwrittenInput(d *definition.Definition, j *state.Job, spec *state.Spec) bool {
+	return !j.EndedFromLevel12 && shape.InputsLevel(d, spec) >= definition.LevelThirdRelease
 }
 
 // retracted returns the identifiers of the retracted files among a job's inputs. An error is only logged, because the

@@ -98,16 +98,16 @@ func (n *Needs) AddDefinition(d *definition.Definition) *Needs {
 		}
 		r.software = joinLines(names)
 	}
-	if levels := siteapi.FeatureLevels(inputsLevel(d, spec)); levels != nil {
+	if levels := siteapi.FeatureLevels(InputsLevel(d, spec)); levels != nil {
 		r.features = joinLines(slices.AppendSeq(levels, eachLine(r.features)))
 	}
 	n.resources = unique.Make(r)
 	return n
 }
 
-// inputsLevel returns the lowest level of an agent that keeps the inputs of a job away from its outputs. It is not
+// InputsLevel returns the lowest level of an agent that keeps the inputs of a job away from its outputs. It is not
 // stored with the job, because a step of a chain learns the names of its inputs later.
-func inputsLevel(d *definition.Definition, spec *state.Spec) int {
+func InputsLevel(d *definition.Definition, spec *state.Spec) int {
 	level := definition.LevelFirst
 	if !d.HasInputInWorkFolder() {
 		return level

@@ -51,6 +51,9 @@ type Facts struct {
 // InputNote begins each note that can name an input's files. Not every reader of a job may know them.
 const InputNote = "input"
 
+// DoubtNote begins each note which says that another run could give other results. Such a job is never reused.
+const DoubtNote = "check the results: "
+
 // Config is a configuration file that the agent wrote for an attempt. Its hash reveals no secrets: definitions must not
 // use secret parameters in templates.
 type Config struct {

@@ -130,7 +130,7 @@ func (h *Handlers) changePhase(c *fiber.Ctx, t target, phase string) (err error)
 		err = h.Jobs.Abort(request.Context(c), t.Principal, t.list, t.id)
 	case "":
 	default:
-		warnAboutFields(c, []string{"PHASE"})
+		warn(c, "PHASE has no effect; it must be RUN or ABORT")
 	}
 	if err != nil {
 		return err
