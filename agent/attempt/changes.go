@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"consort/shared/siteapi"
 )
 
 // linkedFile is an input that the code reads in a data folder of the site, by a link.
@@ -27,11 +29,11 @@ func (a *Attempt) noteChanges(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 
-	a.noteList("the site's files of these inputs have changed while the job waited or ran, "+
+	a.noteList(siteapi.DoubtNote+"the site's files of these inputs have changed while the job waited or ran, "+
 		"so the code may have read other bytes than their SHA-256 says", slices.Compact(changed), "")
 	if imageErr != nil {
 		a.logger.Warn("the image of a job has changed", "image", a.data.Image.Path, "error", imageErr)
-		a.notef("the site's copy of the container image has changed, so the code may not have run in the image %s",
+		a.notef(siteapi.DoubtNote+"the site's copy of the container image has changed, and may not have been %s",
 			a.data.Image.Digest)
 	}
 	return nil

@@ -81,9 +81,8 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 	a.noteLeftovers()
 	a.noteNetwork()
-	if batch.NodeRanOutOfMemory(a.dir.meta()) {
-		a.notef("the node ran out of memory, and a process of this job or of another one was killed; " +
-			"check that the results are complete")
+	if end.Cause != batch.OutOfMemory && batch.ReadSamples(a.dir.meta()).NodeRanOut {
+		a.notef(siteapi.DoubtNote + "the node ran out of memory, and a process of this job or of another one was killed")
 	}
 	end.Reason = a.general(end.Reason)
 	if err := a.endOfPart(end, d); err != nil {

@@ -18,10 +18,8 @@ const (
 )
 
 // needsOwnBatchJob reports whether sharing a batch job could change the result of the code, or delay it past a downtime.
+// A later attempt does not share one either, because its neighbours may have caused the failure of the earlier attempt.
 func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvContext, site *Permission) (bool, error) {
-	if run := b.Definition.Run; run.Launcher != "" || !run.MayPack() || a.isNearDowntime() {
-		return true, nil
-	}
 	if a.rt.IsLocal {
 		return false, nil
 	}
@@ -30,13 +28,18 @@ func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvCo
 	if err != nil {
 		return false, err
 	}
+	if sharing.IsFolder(sign) && site.Image == "" { // a container has its own /tmp
+		a.notef("the code seems to use a fixed name in %s, which other jobs on the node can use too; "+
+			"its author should use $TMPDIR", sign)
+	}
 	if sign == "" {
 		sign = a.signInRequest(given, site)
 	}
 	if sign != "" {
 		a.logger.Info("the job cannot share a batch job", "found", sign)
 	}
-	return sign != "", nil
+	run := b.Definition.Run
+	return sign != "" || run.Launcher != "" || !run.MayPack() || a.lease.Epoch > 1 || a.isNearDowntime(), nil
 }
 
 // signInRequest searches what the code gets in addition to its own files.

@@ -155,7 +155,7 @@ func (a *Attempt) doubtEnd(d *definition.Definition) error {
 	if batch.ReadSamples(a.dir.meta()).HasSteps {
 		return failf(definition.ClassSiteTransient, "%s", doubt)
 	}
-	a.notef("%s; no step was seen, so the code counts as finished", doubt)
+	a.notef(siteapi.DoubtNote+"%s; no step was seen, so the code counts as finished", doubt)
 	return nil
 }
 

@@ -323,6 +323,7 @@ func (j *Job) update() (changed bool) {
 // addUsage joins what the wrapper and the accounting have measured. The caller holds mu.
 func (j *Job) addUsage(r *Record) {
 	j.samples.AddTo(r)
+	j.samples.judgeKill(r, j.spec.Resources.MemoryBytes)
 	if j.evidence.parallel || j.samples.HasSteps { // the wrapper does not see all processes
 		r.CPUSeconds = j.evidence.record.CPUSeconds
 	}

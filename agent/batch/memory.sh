@@ -1,27 +1,5 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh: finds out whether the code was killed for memory
 
-# count_memory_kills PROCESS: sets kills to how many processes the kernel has killed in the control group of a process,
-# because the group used too much memory. Slurm gives each step of a job a group. Its path has the job's id, or from
-# Slurm 26.05 its SLUID: an s and 13 more characters. A runner can give each attempt a group.
-count_memory_kills() {
-	kills=0
-	[ -n "${SLURM_JOB_ID:-}${CONSORT_LANE:-}" ] || return 0
-	while IFS=: read -r _ kind group; do
-		case $group in
-		*/job_"${SLURM_JOB_ID:-}"/* | */s[0-9A-F]????????????/step_*/* | */consort-attempt-"$job.$epoch") ;;
-		*) continue ;;
-		esac
-		case $kind in
-		memory | *,memory | memory,* | *,memory,*) counts=/sys/fs/cgroup/memory$group/memory.oom_control ;;
-		'') counts=/sys/fs/cgroup$group/memory.events ;;
-		*) continue ;;
-		esac
-		[ ! -r "$counts" ] || while read -r key count; do
-			[ "$key" != oom_kill ] || kills=$((kills + count))
-		done <"$counts"
-	done 2>/dev/null <"$1/cgroup"
-}
-
 # Lanes without control groups of their own share the count, and it does not say whose process was killed.
 kills=0
 [ "${CONSORT_LANE:-}" != shared ] || count_memory_kills /proc/self
@@ -49,7 +27,7 @@ step_was_killed() {
 		tail -c 1048576 "$stderr" | "$grep" -qE "Detected [0-9]+ oom.kill event.* in (StepId=|step )$SLURM_JOB_ID\\."
 } 2>/dev/null
 
-# killed_for_memory: runs after the end of the code. The file memory is from watch_code.
+# killed_for_memory: runs after the end of the code. The file memory is from watch_code or from a task.
 killed_for_memory() {
 	[ ! -e "$dir/memory" ] && ! step_was_killed || return 0
 	has_new_kills || return 1

@@ -41,6 +41,22 @@ pass_notice() {
 	forward "$consort_notice"
 }
 
+@KILLS@
+# watch_memory: the wrapper sees only the first node. It ends the job when it finds the file memory.
+watch_memory() {
+	job='' epoch='' kills=0 pause=''
+	trap 'kill "$pause"; exit 0' TERM
+	trap '' HUP USR1 USR2 XCPU
+	while [ "$kills" = 0 ]; do
+		kill -s 0 "$$" || exit 0
+		sleep 5 &
+		pause=$!
+		wait "$pause"
+		count_memory_kills /proc/self
+	done
+	true >"$dir/memory"
+}
+
 after_start() {
 	if [ -n "$consort_keeper" ]; then
 		exec <"$consort_words"
@@ -54,8 +70,9 @@ after_start() {
 	if [ -n "${APPTAINER_CONTAINER:-}" ] && has_failed_task; then forward TERM; fi
 
 	read -r name </proc/sys/kernel/random/uuid || name=$$
-	watcher='' spent=0 saving=$dir/saving-$name
+	watcher='' guard='' spent=0 saving=$dir/saving-$name
 	command -v sleep || return 0
+	[ "${SLURM_NODEID:-0}" = 0 ] || { watch_memory & guard=$!; }
 	# Both times are rounded down, and the limit must not come early.
 	[ -z "$consort_started" ] || ! now=$(date +%s) || spent=$((now - consort_started - 1))
 	[ "$spent" -gt 0 ] || spent=0
@@ -82,6 +99,7 @@ after_end() {
 
 before_exit() {
 	[ -z "$watcher" ] || kill "$watcher"
+	[ -z "$guard" ] || kill "$guard"
 	[ -z "$consort_keeper" ] || wait "$consort_keeper"
 	case $outcome in
 	ok) exit 0 ;; # after any other status, the launcher ends all tasks

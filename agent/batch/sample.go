@@ -22,6 +22,9 @@ const (
 // stallTime is how long a code in such a lane may be idle after the kill. Tests shorten it.
 var stallTime = failpoint.Shorten(time.Minute)
 
+//go:embed kills.sh
+var killsText string
+
 //go:embed memory.sh
 var memoryText string
 
@@ -46,17 +49,23 @@ type Samples struct {
 	TotalBytes   int64   // memory of all processes together
 	CPUSeconds   float64 // of the processes and of the children for which they have waited
 	HasSteps     bool    // the code has called srun, whose tasks are no descendants of the wrapper
+
+	// NodeRanOut means that a process of this attempt, or of another one in its runner, was killed for memory.
+	NodeRanOut bool
 }
 
 // ReadSamples returns the samples of the wrapper in an attempt's folder.
 func ReadSamples(dir string) Samples {
+	_, err := os.Lstat(filepath.Join(dir, nodeMemoryFile))
+	s := Samples{NodeRanOut: err == nil}
+
 	data, _, _ := readMarker(dir, usageFile) // a short code has none
 	var largest, total, cpu, steps int64
-	_, err := fmt.Sscanf(string(data), "%d %d %d %d\n", &largest, &total, &cpu, &steps)
-	if err != nil || min(largest, total, cpu) < 0 || max(largest, total, cpu) > 1<<48 {
-		return Samples{}
+	_, err = fmt.Sscanf(string(data), "%d %d %d %d\n", &largest, &total, &cpu, &steps)
+	if err == nil && min(largest, total, cpu) >= 0 && max(largest, total, cpu) <= 1<<48 {
+		s.LargestBytes, s.TotalBytes, s.CPUSeconds, s.HasSteps = largest<<10, total<<10, float64(cpu)/100, steps > 0
 	}
-	return Samples{LargestBytes: largest << 10, TotalBytes: total << 10, CPUSeconds: float64(cpu) / 100, HasSteps: steps > 0}
+	return s
 }
 
 // AddTo completes the record of an ended job. Its CPU time lacks the processes that were killed with their parents.
@@ -67,8 +76,14 @@ func (s Samples) AddTo(r *Record) {
 	}
 }
 
-// NodeRanOutOfMemory reports whether a process of this attempt, or of another one in its runner, was killed for memory.
-func NodeRanOutOfMemory(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, nodeMemoryFile))
-	return err == nil
+// judgeKill corrects the cause of a job in a lane that had no memory limit of its own when its node ran out of memory.
+// A job that has used more than it had would also have been killed alone. For another one, the kill is only suspected.
+func (s Samples) judgeKill(r *Record, memory int64) {
+	switch {
+	case !s.NodeRanOut || r.Cause != Exited && r.Cause != OutOfMemory && r.Cause != OverRunLimit:
+	case memory > 0 && r.NodeMemoryBytes > memory:
+		r.Cause, r.ExitCode, r.Signal = OutOfMemory, 0, 0
+	case r.Cause == OutOfMemory:
+		r.Cause, r.Reason = Unknown, "the node ran out of memory, and the job was then idle as if it had lost a process"
+	}
 }

@@ -57,3 +57,20 @@ func TestSamplesThatTheCodeHasChanged(t *testing.T) {
 		}
 	}
 }
+
+func TestKillInSharedMemory(t *testing.T) {
+	for _, c := range []struct {
+		ranOut      bool
+		used        int64
+		cause, want Cause
+	}{
+		{true, 200, Exited, OutOfMemory}, {true, 200, OverRunLimit, OutOfMemory}, {true, 200, Cancelled, Cancelled},
+		{true, 50, Exited, Exited}, {true, 50, OutOfMemory, Unknown},
+		{false, 200, Exited, Exited}, {false, 50, OutOfMemory, OutOfMemory},
+	} {
+		r := Record{Cause: c.cause, NodeMemoryBytes: c.used}
+		if (Samples{NodeRanOut: c.ranOut}).judgeKill(&r, 100); r.Cause != c.want {
+			t.Errorf("%+v with 100 bytes of memory: got %s", c, r.Cause)
+		}
+	}
+}

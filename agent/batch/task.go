@@ -39,7 +39,7 @@ func (t Task) Command() []string {
 		ok = strings.Trim(fmt.Sprint(t.OK), "[]")
 	}
 	role := strings.NewReplacer("@OK@", ok, "@LIMIT@", limitScript(t.RunLimit), "@PAUSE@", fmt.Sprint(silentSeconds),
-		"@NOTICE@", quote(t.NoticeSignal))
+		"@NOTICE@", quote(t.NoticeSignal), "@KILLS@", killsText)
 	return taskCommand(t.Dir, role.Replace(mpiTaskText))
 }
 

@@ -61,7 +61,7 @@ func TestControlGroups(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		script := strings.NewReplacer("/proc/self", ".", "/sys/fs/cgroup", ".").Replace(memoryText)
+		script := strings.NewReplacer("/proc/self", ".", "/sys/fs/cgroup", ".").Replace(killsText + memoryText)
 		cmd := exec.Command("sh", "-c", script+"\nkilled_for_memory")
 		cmd.Dir, cmd.Env = dir, []string{"SLURM_JOB_ID=17"}
 		if got := cmd.Run() == nil; got != want {
@@ -87,7 +87,7 @@ func TestSharedControlGroup(t *testing.T) {
 		isNoted bool
 	}{
 		{kill + "exit 137", OutOfMemory, false},
-		{kill + computes + "exec sleep 3000", OutOfMemory, false},
+		{kill + computes + "exec sleep 3000", OutOfMemory, true},
 		{kill + "exit 0", Exited, true},
 		{kill + "exit 1", Exited, true},
 		{"exit 137", Exited, false},
@@ -104,9 +104,30 @@ func TestSharedControlGroup(t *testing.T) {
 		_ = exec.Command("sh", "-c", text).Run() // the exit file has the status
 
 		_, err := os.Stat(filepath.Join(a.dir, limitFile))
-		if got, isNoted := a.exit(t).Cause, NodeRanOutOfMemory(a.dir); got != c.want || isNoted != c.isNoted || err == nil {
+		if got, isNoted := a.exit(t).Cause, ReadSamples(a.dir).NodeRanOut; got != c.want || isNoted != c.isNoted || err == nil {
 			t.Errorf("%s: %s, noted: %t, at the run limit: %t; want %s, %t, false", c.script, got, isNoted, err == nil,
 				c.want, c.isNoted)
 		}
+	}
+}
+
+// TestKillOnAnotherNode has an invented control group, which only the task sees.
+func TestKillOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	a := newAttempt(t, []string{"/bin/sh"})
+	task := Task{Dir: a.dir}.Command()
+	task[2] = strings.NewReplacer("kills /proc/self", "kills "+a.dir, "/sys/fs/cgroup", a.dir).Replace(task[2])
+	a.Args, a.Env = append(task, "sleep", "3000"), append(a.Env, "SLURM_JOB_ID=17", "SLURM_NODEID=1")
+	a.HasTasks, a.RunLimit = true, time.Minute
+	if err := os.CopyFS(a.dir, fstest.MapFS{
+		"cgroup":                      {Data: []byte("0::/job_17/step_0\n")},
+		"job_17/step_0/memory.events": {Data: []byte("oom_kill 1\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	cause := a.run(t).Cause
+	if _, err := os.Stat(filepath.Join(a.dir, limitFile)); cause != OutOfMemory || err == nil {
+		t.Errorf("got %s, at the run limit: %t; want %s before the limit", cause, err == nil, OutOfMemory)
 	}
 }

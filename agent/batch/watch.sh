@@ -26,8 +26,9 @@ take_sample() {
 }
 
 # has_lost_process: whether the kernel has killed a process of the code for memory. If lanes share the count, that is
-# assumed of a code that has computed at the time of the kill or later, and then has been idle for long.
+# suspected of a code that has computed at the time of the kill or later, and then has been idle for long.
 has_lost_process() {
+	[ -z "$has_tasks" ] || [ ! -e "$dir/memory" ] || return 0 # from a task on another node
 	has_new_kills || return 1
 	[ "${CONSORT_LANE:-}" = shared ] || return 0
 	[ -n "$killed_at" ] || killed_at=$now next=$now
@@ -65,11 +66,15 @@ watch_code() {
 		[ "$steps" = 0 ] || ! has_kills_in_step || break
 	done
 
+	[ -z "$killed_at" ] || true >"$dir/node-memory"
 	true >"$dir/memory"
 	signal_group TERM
 	pause_watch @GRACE@
 	signal_group KILL
 }
 
-watch_code 2>/dev/null &
-sampler=$!
+# As a child of the wrapper, its CPU time would count for the code.
+sampler=$(
+	{ exec >/dev/null 2>&1 && watch_code; } &
+	echo "$!"
+)

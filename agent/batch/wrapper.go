@@ -238,7 +238,7 @@ func (p Program) script(dir string) string {
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
 		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
-		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", memoryText, "@WATCH@", p.watchScript(),
+		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
 	).WriteString(&text, wrapperText)
 	return text.String()

@@ -11,6 +11,7 @@ import (
 	"compress/gzip"
 	"io"
 	"regexp"
+	"strings"
 )
 
 // variables are parts of the names of variables whose value all attempts in a batch job share, and that cannot be
@@ -33,14 +34,23 @@ var habits = []struct {
 	word    string
 	pattern *regexp.Regexp
 }{
-	{"/tmp/", regexp.MustCompile(`(^|[^\w/.})~])(/var)?/tmp/` + fixedName)},
-	{"/dev/shm/", regexp.MustCompile(`/dev/shm/` + fixedName)},
+	{"/tmp", fixedPath(`(/var)?/tmp`)},
+	{"/dev/shm", fixedPath(`/dev/shm`)},
 	{"pkill", regexp.MustCompile(`\bpkill\b`)},
 	{"killall", regexp.MustCompile(`\bkillall\b`)},
 }
 
-// fixedName matches the last part of a path, unless it has a variable, or ends like a template of mktemp.
-const fixedName = `[\w.-]*[^X\W]/?($|[\s;&|)<>,]|["']($|[^$]))`
+// fixedPath matches a name in a folder, a deeper folder that the code makes, and a change into the folder itself. It
+// leaves out a name that has a variable, or ends like a template of mktemp.
+func fixedPath(folder string) *regexp.Regexp {
+	const start, name, end = `(^|[^\w/.})~])`, `/[\w.-]*[^X\W]`, `/?($|[\s;&|)<>,]|["']($|[^$]))`
+	return regexp.MustCompile(start + folder + name + end +
+		`|(mkdir|makedirs).*` + start + folder + `/[\w./-]+` + name + end +
+		`|\b(cd|pushd|chdir|setwd)[\s("']+` + folder + end)
+}
+
+// IsFolder reports whether a sign is a folder that all jobs on a node can share, also in different batch jobs.
+func IsFolder(sign string) bool { return strings.HasPrefix(sign, "/") }
 
 const (
 	maxUnpacked = 64 << 20 // bytes that are searched in the archives of one file

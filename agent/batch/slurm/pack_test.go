@@ -179,7 +179,7 @@ func wholeNode(t *testing.T, s packSite) {
 	if r := jobs[0].WaitEnd(batch.Exited); !r.Succeeded() || r.MaxRSSBytes == 0 || r.MaxRSSBytes > 10<<20 {
 		t.Errorf("the job next to them: %+v, want a success with its own small peak of memory", r)
 	}
-	if isShared := !strings.Contains(jobs[0].Output("up"), "consort-attempt-"); batch.NodeRanOutOfMemory(specs[0].Dir) != isShared {
+	if isShared := !strings.Contains(jobs[0].Output("up"), "consort-attempt-"); batch.ReadSamples(specs[0].Dir).NodeRanOut != isShared {
 		t.Errorf("the job next to the kill is warned: %v, want %v", !isShared, isShared)
 	}
 }
