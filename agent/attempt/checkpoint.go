@@ -84,7 +84,7 @@ func withFolders(lines []sentFile, c *definition.Checkpoint) []sentFile {
 // readStates gives the lines their modes and times. It reports whether the code has written a file in this attempt.
 func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
 	a.mu.Lock()
-	restored := a.restoredTimes(a.data.Restored)
+	restored, inputTime := a.restoredTimes(a.data.Restored), a.data.InputTime
 	a.mu.Unlock()
 	for i := range lines {
 		f := &lines[i]
@@ -94,7 +94,7 @@ func (a *Attempt) readStates(work fs.FS, lines []sentFile) (isWritten bool) {
 			continue
 		}
 		f.FileState = siteapi.FileState{Mode: uint32(info.Mode().Perm() | 0o400), ModifiedNs: info.ModTime().UnixNano()}
-		cut := cmp.Or(restored[f.Path], a.inputTime()).Sub(info.ModTime()) // some file systems keep only seconds
+		cut := cmp.Or(restored[f.Path], inputTime).Sub(info.ModTime()) // some file systems keep only seconds
 		isWritten = isWritten || !info.IsDir() && (cut < 0 || cut >= time.Second)
 	}
 	return isWritten

@@ -8,6 +8,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -82,6 +83,31 @@ func (a *Attempt) noteChosenPaths(d *definition.Definition, named []*namedInput,
 	}
 }
 
+// noteDeliveredInputs names the inputs in the working folder that an output delivers, although it does not name them.
+// The code may have overwritten them by accident, or they may pass for its work.
+func (a *Attempt) noteDeliveredInputs(
+	d *definition.Definition, work definition.WorkFolder, values definition.Values, matches []definition.Match,
+) {
+	isInput := map[string]bool{}
+	for _, in := range d.Inputs {
+		for _, p := range work.Placed[in.Name] {
+			isInput[p] = in.InWorkFolder()
+		}
+	}
+	var delivered []string
+	for i, m := range matches {
+		if o := &d.Outputs[i]; d.Input(o.NameFrom) != nil || d.ChosenName(o, values) != "" {
+			continue
+		}
+		for _, f := range m.Files {
+			if top, _, _ := strings.Cut(f.Path, "/"); isInput[f.Path] || isInput[top] {
+				delivered = append(delivered, strconv.Quote(f.Path))
+			}
+		}
+	}
+	a.noteList(siteapi.InputNote+"s have the path of an output, so they are results, as the code has left them", delivered, "")
+}
+
 // maxInputsFile is how many bytes of inputsFile are read back.
 const maxInputsFile = 128 << 20
 
@@ -130,7 +156,9 @@ func chooseNames(bundle *definition.Bundle, all []*input, values definition.Valu
 	numberCopies(named)
 	taken, written := fixedPaths(bundle.Definition), map[*definition.Input]definition.Written{}
 	for _, in := range all {
-		written[in.def] = bundle.Definition.WrittenFor(in.def, values)
+		if written[in.def] == nil {
+			written[in.def] = bundle.WrittenFor(in.def, values)
+		}
 	}
 	for _, n := range named {
 		switch n.Path = n.wanted; {

@@ -56,7 +56,7 @@ title = "Names"
 parameter = [{ name = "to", type = "string", pattern = ".+", default = "usual.txt" }]
 input = [
   { name = "any", file = "./", writable = true }, { name = "table", keep_ending = true },
-  { name = "edited", file = "edit/", writable = true },
+  { name = "edited", file = "edit/", writable = true }, { name = "unnamed", file = "./", writable = true },
 ]
 output = [
   { name = "fixed", main = true, file = "out.txt" }, { name = "named", name_from = "to" },
@@ -64,7 +64,7 @@ output = [
   { name = "images", file = "**/*.fits" }, { name = "folder", file = "edit" }, { name = "loop", file = "loop" },
   { name = "odd", file = "*[13579]-loop" }, { name = "even", file = "*[02468]-loop" },
 ]
-run.command = ["true"]
+run.command = ["cat", "{input.any}"]
 checkpoint = { files = ["state.bin"], signal = "USR1" }
 `)})
 	if err != nil {
@@ -82,6 +82,8 @@ checkpoint = { files = ["state.bin"], signal = "USR1" }
 		{"any", "state.bin", "", "2-state.bin"},
 		{"any", "internal_provenance.json", "", "2-internal_provenance.json"},
 		{"any", "loop", "", "101-loop"},
+		{"unnamed", "out.txt", "", "out.txt"},
+		{"unnamed", "state.bin", "", "state.bin"},
 		{"table", "a.csv", "table.csv", "2-table.csv"},
 		{"edited", "a.fits", "", "edit/a.fits"},
 	} {

@@ -74,11 +74,7 @@ func (a *Attempt) noteOutputs(matches []definition.Match) {
 	}
 	for _, m := range matches {
 		for _, l := range m.LeftOut {
-			topic := "not delivered, because " + l.Why
-			if l.Why == definition.UntouchedInput {
-				topic = siteapi.InputNote + "s are not delivered as results, because the code has not changed them"
-			}
-			add(topic, strconv.Quote(l.Path))
+			add("not delivered, because "+l.Why, strconv.Quote(l.Path))
 		}
 		for _, f := range m.Files {
 			if f.Name != "" {

@@ -57,7 +57,7 @@ func (a *Attempt) matchOutputs(d *definition.Definition) (all []sentFile, missin
 	var matches []definition.Match
 	err = a.readWork(d, func(work definition.WorkFolder, values definition.Values) {
 		matches, missing = d.MatchOutputs(work, values)
-		a.noteChangedInputs(d, work, values, matches)
+		a.noteDeliveredInputs(d, work, values, matches)
 		a.noteLackingResults(d, values)
 	})
 	if err != nil {
@@ -101,7 +101,6 @@ func (a *Attempt) readWork(d *definition.Definition, read func(definition.WorkFo
 
 	work := definition.WorkFolder{FS: jobfile.FS(root), Paths: []string{a.dir.work()}, Inputs: a.inputPaths(d)}
 	work.Placed = a.placedPaths(d)
-	work.Untouched = a.untouchedInputs(d, work)
 	a.mu.Lock()
 	work.Endings = a.data.Endings
 	a.mu.Unlock()

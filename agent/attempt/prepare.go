@@ -183,7 +183,8 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.dateGivenFiles(bundle.Definition); err != nil {
+	inputTime, err := a.dateGivenFiles(bundle.Definition)
+	if err != nil {
 		return nil, preparationFailure(err)
 	}
 	restored, err := a.placeCheckpoint(ctx, bundle.Definition, in.endings)
@@ -203,7 +204,7 @@ func (a *Attempt) prepare(ctx context.Context) (func(*entryData), error) {
 		d.Placement, d.CacheDir, d.StayRoom = permission.Placement, ownCache, permission.StayRoom
 		d.CutNetwork = bundle.Definition.CutsNetwork() && a.rt.CutsNetwork
 		d.OwnBatchJob = ownBatchJob
-		d.Facts.Staged, d.Restored = staged, restored
+		d.Facts.Staged, d.InputTime, d.Restored = staged, inputTime, restored
 		d.Linked, d.Image = in.linked, permission.Setup.Image()
 		d.Facts.Transfers, d.DataFolders = in.transfers, readOnly
 		d.Facts.Configs, d.InputListSize, d.Endings = configs, in.listSize, in.endings

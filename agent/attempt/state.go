@@ -41,6 +41,7 @@ type entryData struct {
 	Endings       map[string]string `json:"endings,omitempty"`       // see definition.WorkFolder
 	InputListSize int64             `json:"inputListSize,omitempty"` // bytes of inputListFile
 	StayRoom      stay.Room         `json:"stayRoom,omitzero"`       // by the policy
+	InputTime     time.Time         `json:"inputTime,omitzero"`      // see dateGivenFiles
 	Restored      time.Time         `json:"restored,omitzero"`       // see restoredTimes
 	Part          part              `json:"part,omitzero"`
 	Linked        []linkedFile      `json:"linked,omitempty"`

@@ -16,7 +16,7 @@ func TestInputWithTheNameOfAnOutputNeedsANewAgent(t *testing.T) {
 name = "a"
 version = "1"
 title = "A"
-run.command = ["true"]
+run.command = ["cat", "{input.in}"]
 parameter = [{ name = "to", type = "string", pattern = ".+", default = "out.txt" }]
 input = [{ name = "in", file = "./", writable = true }]
 output = [{ name = "out", main = true, name_from = "to" }]`))

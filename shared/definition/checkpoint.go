@@ -101,7 +101,7 @@ func (l *lint) checkCheckpointFiles(d *Definition) {
 // be in several matches.
 func (d *Definition) MatchCheckpoint(work WorkFolder) ([]Match, error) {
 	saved := *d
-	saved.Outputs, work.Untouched = nil, nil
+	saved.Outputs = nil
 	for _, pattern := range d.Checkpoint.Files {
 		saved.Outputs = append(saved.Outputs,
 			Output{Name: CheckpointOutput, File: pattern, Multiplicity: Multiplicity{0, Unbounded}})

@@ -22,8 +22,6 @@ type WorkFolder struct {
 	Endings map[string]string // the path of each input that keeps its ending
 
 	Placed map[string][]string // the paths of the files of each input from which an output has its name
-	// Untouched has the paths of the inputs with file = "./"; a value is true if the code has not changed the input.
-	Untouched map[string]bool
 }
 
 // Match has what was found for one output.
@@ -52,7 +50,7 @@ type LeftOut struct {
 //
 // Each path belongs to one output only: the one with exactly that path, or the first one whose pattern matches. But a
 // folder always has all its content. Read-only inputs, configuration files and files of the definition are never
-// outputs, and no pattern takes an untouched input. In format 1, links and folders are left out.
+// outputs. In format 1, links and folders are left out.
 //
 // The error joins ErrMissingOutput and ErrTooManyOutputs for all outputs, or ErrUnreadable. The files that can be
 // delivered are returned in any case.
@@ -175,8 +173,6 @@ func (found *Match) leaveOut(p, why string) { found.LeftOut = append(found.LeftO
 func (m *matcher) skipMatch(c candidate, o *Output, isGlob bool, found *Match) bool {
 	before := len(found.LeftOut)
 	switch {
-	case isGlob && m.isUntouched(c.path):
-		found.leaveOut(c.path, UntouchedInput)
 	case !m.skipGiven(c, found):
 		return false
 	case !isGlob && o.NameFrom != "" && len(found.LeftOut) == before:
@@ -184,17 +180,6 @@ func (m *matcher) skipMatch(c candidate, o *Output, isGlob bool, found *Match) b
 	}
 	return true
 }
-
-// isUntouched reports whether a path is an input of WorkFolder.Untouched, or is in one.
-func (m *matcher) isUntouched(p string) bool {
-	for p != "." && !m.work.Untouched[p] {
-		p = path.Dir(p)
-	}
-	return p != "."
-}
-
-// UntouchedInput is the LeftOut.Why of a path in WorkFolder.Untouched.
-const UntouchedInput = "it is an input that the code has not changed"
 
 // skipGiven reports whether a path is not the code's to deliver. It names files that the code added to an input.
 func (m *matcher) skipGiven(c candidate, found *Match) bool {

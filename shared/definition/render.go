@@ -202,7 +202,7 @@ func (l *lint) checkTemplate(key string, d *Definition, c ConfigFile, text []byt
 // PutsIntoText reports whether the path of an input becomes a part of a text that does not quote it: a configuration
 // file of the style plain or ini, or an argument with several words, such as a command for a shell.
 func (b *Bundle) PutsIntoText(in *Input) bool {
-	placeholder := "{input." + in.Name + "}"
+	placeholder := in.placeholder()
 	for _, c := range b.Definition.Config {
 		template := b.File(c.Template)
 		if (c.Style == Plain || c.Style == INI) && template != nil && strings.Contains(string(template.Data), placeholder) {

@@ -1,7 +1,9 @@
 package definition
 
 import (
+	"bytes"
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -14,11 +16,34 @@ const ProvenanceFile = "internal_provenance.json"
 // happens to have must not put an input there: the code would overwrite it, or it would pass for the code's work.
 type Written []string
 
+// maxSearchedFile is the size in bytes up to which a file of a code counts as a script or a template.
+const maxSearchedFile = 1 << 20
+
 // WrittenFor returns the paths and patterns that an input must avoid in a job with these values.
+//
+// A code that never learns the path of an input in its working folder finds the file by its name, such as a restart
+// file. It means that name, and would miss the file under another one.
+func (b *Bundle) WrittenFor(in *Input, values Values) Written {
+	learnsPath := func(f File) bool {
+		if f.Size > maxSearchedFile {
+			return false
+		}
+		data, _ := f.Bytes() // the copy to the working folder has met the same error
+		return bytes.Contains(data, []byte("CONSORT_INPUTS")) || bytes.Contains(data, []byte(in.placeholder()))
+	}
+	if in.InWorkFolder() && b.Definition.Opus == nil && !slices.ContainsFunc(b.Files, learnsPath) {
+		return Written{ProvenanceFile}
+	}
+	return b.Definition.writtenFor(in, values)
+}
+
+func (in *Input) placeholder() string { return "{input." + in.Name + "}" }
+
+// writtenFor is WrittenFor for a code that learns the path of the input.
 //
 // A definition that gives an input a folder or a name of its own has seen what its patterns and its checkpoint match
 // there. A request that gives an output the name of a writable input asks for a change in place.
-func (d *Definition) WrittenFor(in *Input, values Values) Written {
+func (d *Definition) writtenFor(in *Input, values Values) Written {
 	all := Written{ProvenanceFile}
 	for i := range d.Outputs {
 		o := &d.Outputs[i]
@@ -68,8 +93,18 @@ func (d *Definition) HasInputInWorkFolder() bool {
 // InputLevel returns the lowest level of an agent that keeps a file with this name away from the outputs.
 func (d *Definition) InputLevel(input, fileName string, values Values) int {
 	in, name := d.Input(input), path.Base(cmp.Or(fileName, input))
-	if in != nil && in.InWorkFolder() && d.WrittenFor(in, values).Blocks(name, "2-"+name) {
+	if in != nil && in.InWorkFolder() && d.mayPassPath(in) && d.writtenFor(in, values).Blocks(name, "2-"+name) {
 		return LevelThirdRelease
 	}
 	return LevelFirst
+}
+
+// mayPassPath reports whether a code may learn the path of an input, as far as that shows without its files.
+func (d *Definition) mayPassPath(in *Input) bool {
+	texts := append(slices.Collect(maps.Values(d.Run.Environment)), d.Run.Stdin)
+	for _, e := range d.Run.Command {
+		texts = append(texts, e.List...)
+	}
+	return d.Opus != nil || len(d.Config) > 0 ||
+		slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, in.placeholder()) })
 }

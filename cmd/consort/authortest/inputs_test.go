@@ -184,3 +184,13 @@ func TestLinksBehindAProxy(t *testing.T) {
 		}
 	}
 }
+
+// TestInputIsNewerThanAnEarlierFile: a code makes a file in a lasting folder again if its input is newer, as make does.
+func TestInputIsNewerThanAnEarlierFile(t *testing.T) {
+	index := filepath.Join(t.TempDir(), "index")
+	script := "[ " + index + " -nt $input ] || cp $input " + index + "; cp " + index + " out.txt"
+	code := opusCode{"", opusEntry("input", "", "file://$ID", ""), opusEntry("output", "out.txt", "", ""), script}.imported(t)
+	for _, text := range []string{"A", "B"} {
+		wantRun(t, code, []string{"-finput=@" + write(t, filepath.Join(t.TempDir(), "in.txt"), text+"\n")}, "output out.txt: "+text)
+	}
+}

@@ -134,10 +134,7 @@ func TestInputIsNoOutputByAccident(t *testing.T) {
 	user{t: t}.want(0, "is also the file of output output", "definition try -poutput=a", file("a"), inPlace)
 
 	pattern := code("", "*.txt", "cat $input >copy.txt")
-	wantRun(t, pattern, []string{file("a.txt")}, "output copy.txt: one")
-	user{t: t}.want(0, `the code has not changed them: "a.txt"`, "definition try", file("a.txt"), pattern)
-	overwrites := code("", "*.txt", "echo >$input")
-	user{t: t}.want(0, `a pattern delivers them: "a.txt"`, "definition try", file("a.txt"), overwrites)
+	user{t: t}.want(0, `they are results, as the code has left them: "a.txt"`, "definition try", file("a.txt"), pattern)
 }
 
 func TestImportedCodeHasOptionalResults(t *testing.T) {
