@@ -16,16 +16,23 @@ const givenGap = time.Millisecond
 // chooseInputTime returns the time of modification of all inputs, so that it does not matter which file arrived first.
 //
 // It is just before now, by the clock of the file system: a code may compare an input with a file in a lasting cache.
-// Only in a later part is it earlier, before all files of the checkpoint, even if the clock of a site is wrong by hours.
+// In a later part it is just before the oldest file of the checkpoint, as it was when the code wrote that file.
 func (a *Attempt) chooseInputTime() (time.Time, error) {
-	if len(a.lease.Checkpoint) > 0 {
-		return a.lease.Created.Truncate(time.Second).Add(-24 * time.Hour), nil
-	}
-	newest, err := os.Lstat(a.dir.metaFile(batch.WrapperFile))
+	wrapper, err := os.Lstat(a.dir.metaFile(batch.WrapperFile))
 	if err != nil {
 		return time.Time{}, err
 	}
-	return newest.ModTime().Add(-2 * givenGap), nil
+	oldest, restored := wrapper.ModTime(), time.Time{}
+	if a.hasSavedStates() {
+		restored = oldest
+	}
+	beforeJob := a.lease.Created.Add(-24 * time.Hour) // the code has copied such a time; no clock is that wrong
+	for _, saved := range a.restoredTimes(restored) {
+		if saved.Before(oldest) && saved.After(beforeJob) {
+			oldest = saved
+		}
+	}
+	return oldest.Add(-2 * givenGap), nil
 }
 
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of

@@ -105,7 +105,8 @@ func (a *Attempt) noteDeliveredInputs(
 			}
 		}
 	}
-	a.noteList(siteapi.InputNote+"s have the path of an output, so they are results, as the code has left them", delivered, "")
+	a.noteList(siteapi.InputNote+"s have the path of an output, so they are results; unless the code is to keep or edit "+
+		"them, it may have overwritten them, and they need other names", delivered, "")
 }
 
 // maxInputsFile is how many bytes of inputsFile are read back.

@@ -1,12 +1,14 @@
 package attempt
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/agent/batch"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -42,5 +44,21 @@ func TestCheckpointWithoutTimesHasANote(t *testing.T) {
 	notes := a.facts().Notes
 	if err != nil || !restored.IsZero() || len(notes) != 1 || !strings.Contains(notes[0], "lost their times") {
 		t.Errorf("got the time %v, the notes %q and %v; want no time, and a note about the times", restored, notes, err)
+	}
+}
+
+// TestInputsAreJustOlderThanTheCheckpoint: they must stay newer than what an earlier job has left in a cache.
+func TestInputsAreJustOlderThanTheCheckpoint(t *testing.T) {
+	a := newAttempt(t)
+	write(t, a.dir.metaFile(batch.WrapperFile), "")
+	a.lease.Created = time.Now().Add(-3 * time.Hour)
+	first := a.lease.Created.Add(time.Hour)
+	for i, saved := range []time.Time{first.Add(time.Hour), first, time.Unix(1, 0)} {
+		a.lease.Checkpoint = append(a.lease.Checkpoint, siteapi.SavedFile{
+			File: siteapi.File{Path: strconv.Itoa(i)}, FileState: siteapi.FileState{Mode: 0o600, ModifiedNs: saved.UnixNano()},
+		})
+	}
+	if got, err := a.chooseInputTime(); err != nil || !got.Before(first) || first.Sub(got) > time.Second {
+		t.Errorf("got %v, %v; want a time just before %v", got, err, first)
 	}
 }

@@ -84,6 +84,6 @@ func (s Samples) judgeKill(r *Record, memory int64) {
 	case memory > 0 && r.NodeMemoryBytes > memory:
 		r.Cause, r.ExitCode, r.Signal = OutOfMemory, 0, 0
 	case r.Cause == OutOfMemory:
-		r.Cause, r.Reason = Unknown, "the node ran out of memory, and the job was then idle as if it had lost a process"
+		r.Cause, r.Reason = Unknown, "it was idle after its node had run out of memory, and may have lost a process"
 	}
 }

@@ -134,7 +134,7 @@ func TestInputIsNoOutputByAccident(t *testing.T) {
 	user{t: t}.want(0, "is also the file of output output", "definition try -poutput=a", file("a"), inPlace)
 
 	pattern := code("", "*.txt", "cat $input >copy.txt")
-	user{t: t}.want(0, `they are results, as the code has left them: "a.txt"`, "definition try", file("a.txt"), pattern)
+	user{t: t}.want(0, `they need other names: "a.txt"`, "definition try", file("a.txt"), pattern)
 }
 
 func TestImportedCodeHasOptionalResults(t *testing.T) {
