@@ -19,7 +19,8 @@ func (a *Attempt) unpackInto(ctx context.Context, dst *os.Root, in *input, src *
 	}
 	if changes.Guessed != "" {
 		a.notef("input %s: the zip file does not say how its names are encoded; they were read as code page 437, "+
-			"such as %.100q. If the letters are wrong, pack the files with tar, or with names in UTF-8", in.Name, changes.Guessed)
+			"such as %.100q. If the letters are wrong, pack the files with tar, or with names in UTF-8",
+			in.Name, changes.Guessed)
 	}
 	return err
 }

@@ -251,7 +251,7 @@ func spellings(d *definition.Definition, body *command.CreateJob) []*command.Cre
 	return all
 }
 
-// respellings tells a user which values a job has in another spelling than its request.
+// respellings returns a warning for each value that a job has in another spelling than its request.
 func respellings(asked, spelt *command.CreateJob) (doubts []definition.Problem) {
 	for i, p := range spelt.Parameters {
 		if !slices.Equal(p.Values, asked.Parameters[i].Values) {
