@@ -1,5 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh: watches the processes of the code on this node
 
+stall=@STALL@ # in units of 10 ms
+
 # take_sample: updates the file usage, which sample.go describes. Pss counts a page that processes share only once.
 # It also notes the last samples before which the processes have computed, and have done anything.
 take_sample() {
@@ -32,7 +34,7 @@ has_lost_process() {
 	has_new_kills || return 1
 	[ "${CONSORT_LANE:-}" = shared ] || return 0
 	[ -n "$killed_at" ] || killed_at=$now next=$now
-	[ "$computed_at" -ge "$killed_at" ] && [ $((sampled_at - active_at)) -ge @STALL@ ]
+	[ "$computed_at" -ge "$killed_at" ] && [ $((sampled_at - active_at)) -ge "$stall" ]
 }
 
 # pause_watch SECONDS: the watch ends with the code, also if the wrapper's TERM came before the trap.
