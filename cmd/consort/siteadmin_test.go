@@ -206,8 +206,10 @@ func TestSentFieldsAreDocumented(t *testing.T) {
 // addFields adds the JSON names of the fields of a struct, and of the structs in it.
 func addFields(structs map[string]*ast.StructType, name string, names map[string]bool) {
 	for _, f := range structs[name].Fields.List {
-		json, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ",")
-		names[json] = true
+		if f.Tag != nil { // an embedded struct may have none
+			json, _, _ := strings.Cut(reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("json"), ",")
+			names[json] = true
+		}
 		ast.Inspect(f.Type, func(n ast.Node) bool {
 			if id, ok := n.(*ast.Ident); ok && structs[id.Name] != nil {
 				addFields(structs, id.Name, names)
