@@ -620,7 +620,7 @@ func TestMissingCapabilities(t *testing.T) {
 	}
 	if s := w.c.Polls()[0].Capabilities; s.Nodes != 1 || s.GPUs != 0 || s.ScratchBytes <= 0 ||
 		!slices.Equal(s.Features, []string{"level 2", "level 3", "level 4", "level 5", "level 6", "level 7",
-			"level 8", "level 9", siteapi.FeatureUnpack}) {
+			"level 8", "level 9", "level 10", siteapi.FeatureUnpack}) {
 		t.Errorf("the site says that it serves %+v", s)
 	}
 }

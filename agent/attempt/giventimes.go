@@ -32,8 +32,14 @@ func (a *Attempt) chooseInputTime() (time.Time, error) {
 			oldest = saved
 		}
 	}
-	return oldest.Add(-2 * givenGap), nil
+	if asInputTime(oldest).Equal(oldest) { // the checkpoint has an input that the code has not changed
+		return oldest, nil
+	}
+	return asInputTime(oldest.Add(-2 * givenGap)), nil
 }
+
+// asInputTime moves a time to the middle of its millisecond. By that, a later part recognises the time of the inputs.
+func asInputTime(t time.Time) time.Time { return t.Truncate(givenGap).Add(givenGap / 2) }
 
 // dateGivenFiles sets the times of all that is in the working directory before the code runs, and returns the time of
 // the inputs. The files of the definition are older, and configuration files newer, as a program like make expects.
