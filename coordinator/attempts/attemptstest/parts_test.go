@@ -69,8 +69,12 @@ func TestPageNamesRunningPart(t *testing.T) {
 // between nodes.
 func TestManyCheckpointsAtOnce(t *testing.T) {
 	testenv.Slow(t)
+	coordtest.FakeTime(t, continueManyCheckpoints) // in real time, a busy machine would cause elections
+}
+
+func continueManyCheckpoints(t *testing.T) {
 	const jobs = 3
-	nodes := coordtest.NewCluster(t, 2, withSaver)
+	nodes := coordtest.NewCluster(t, 2, coordtest.InMemory, withSaver)
 	site := nodes[0].AddSite("paris")
 	var first []*coordtest.Attempt
 	for range jobs {
