@@ -241,10 +241,25 @@ func (u *user) members(ref userapi.Ref, result string) []userapi.Member {
 	}
 }
 
+// download is mustGet for a result. It asks again while the result is on its way from its site; the server waits before
+// each of these answers.
+func (u *user) download(url string) string {
+	u.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; {
+		status, body := u.get(url)
+		if status == http.StatusOK {
+			return string(body)
+		}
+		if !strings.Contains(string(body), "is on its way") || time.Now().After(deadline) {
+			u.Fatalf("%s: %d %s", url, status, body)
+		}
+	}
+}
+
 // readChecked reads a file and checks its size and SHA-256.
 func (u *user) readChecked(url, sum string, size int64) string {
 	u.Helper()
-	body := u.mustGet(url)
+	body := u.download(url)
 	if hash := sha256.Sum256([]byte(body)); hex.EncodeToString(hash[:]) != sum || int64(len(body)) != size {
 		u.Errorf("%s: %d bytes with SHA-256 %x, want %d with %s", url, len(body), hash, size, sum)
 	}
