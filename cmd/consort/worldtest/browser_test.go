@@ -18,8 +18,9 @@ import (
 	"consort/shared/testenv"
 )
 
-// browserLimit is the time limit for one file of plays.
-const browserLimit = 5 * time.Minute
+// browserLimit ends a file of plays that hangs. Each step has a limit of its own. On a busy machine, the longest file
+// computes for more than five minutes.
+const browserLimit = 20 * time.Minute
 
 // needBrowser returns the program that runs plays, and their folder.
 func needBrowser(t *testing.T) (node, folder string) {
