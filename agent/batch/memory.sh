@@ -21,7 +21,7 @@ has_kills_in_step() {
 }
 
 # step_was_killed: the control group of a step vanishes with the step, and can be on another node. But Slurm names the
-# kill in the step's standard error.
+# kill in the step's standard error, when the first task on that node has ended.
 step_was_killed() {
 	[ -n "${SLURM_JOB_ID:-}" ] && [ -s "$stderr" ] &&
 		tail -c 1048576 "$stderr" | "$grep" -qE "Detected [0-9]+ oom.kill event.* in (StepId=|step )$SLURM_JOB_ID\\."

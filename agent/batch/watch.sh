@@ -65,7 +65,7 @@ watch_code() {
 		read_clock
 		next=$((sampled_at + gap))
 		[ "$total" -lt 8000000 ] || next=$((next + 30 * (now - sampled_at))) # Pss of many GiB takes seconds
-		[ "$steps" = 0 ] || ! has_kills_in_step || break
+		[ "$steps" = 0 ] || ! { has_kills_in_step || step_was_killed; } || break
 	done
 
 	[ -z "$killed_at" ] || true >"$dir/node-memory"
