@@ -16,7 +16,7 @@ import (
 type Folder struct {
 	Name string // for errors; usually its path
 	FS   fs.FS
-	// BuiltIn is set if the definitions come with the program. Nobody has asked for their new versions, so these wait
+	// BuiltIn is set if the definitions come with the program. Their new versions come unasked, so these wait
 	// until no site loses a code by them.
 	BuiltIn bool
 }

@@ -34,7 +34,7 @@ type Presence struct {
 	sites       map[string]*sitePresence
 	leading     bool
 	leaderSince time.Time           // or since the end of a pause; see WatchPauses
-	ran         time.Time           // when the process was last seen to run; zero: nobody watches
+	ran         time.Time           // when the process was last seen to run; zero: it is not watched
 	offers      uint64              // so far
 	fresh       map[string]struct{} // sites with offers that the scheduler has not seen
 }

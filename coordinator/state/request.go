@@ -15,8 +15,8 @@ import (
 // and the values of all parameters, including defaults. The order of inputs and parameters does not matter. File
 // names count in format 2.
 //
-// The digest is only an index: the code can tell some requests with one digest apart. Package jobs decides which of them
-// are the same job.
+// The digest is only an index: requests with one digest can differ for the code. Package jobs decides which of them are
+// the same job.
 //
 // It returns false for a job that cannot be reused: it has a secret parameter, or an input whose content is not known.
 // Digests are stored, so this function must always return the same one for the same request.
