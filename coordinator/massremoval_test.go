@@ -20,7 +20,7 @@ import (
 var soak = flag.Bool("soak", false, "gather 10,000 rows; remove 100,000 jobs, and check how long other requests take")
 
 // TestMassRemoval deletes many jobs, or lets them expire, while 16 clients create and read others. Only the full test
-// checks their times, because the short one shares the machine with other tests.
+// compares their times with those before the removal, because the short one shares the machine with other tests.
 func TestMassRemoval(t *testing.T) {
 	t.Run("deletion", func(t *testing.T) {
 		m := newManyJobs(t)
@@ -75,6 +75,7 @@ func newManyJobs(t *testing.T) *manyJobs {
 
 // checkRemoval calls remove, and sends other requests until the jobs are purged.
 func (m *manyJobs) checkRemoval(t *testing.T, remove func()) {
+	usual := m.usualTimes(t)
 	first, _ := m.State().Applied()
 	begin, stop := time.Now(), m.startClients(t)
 	remove()
@@ -86,19 +87,28 @@ func (m *manyJobs) checkRemoval(t *testing.T, remove func()) {
 	times := stop()
 	last, _ := m.State().Applied()
 
-	created, p99 := len(times)/2, times[len(times)*99/100]
+	created, p99, usualP99 := len(times)/2, times[len(times)*99/100], usual[len(usual)*99/100]
 	commands := int(last-first) - created
-	t.Logf("%d jobs in %d commands and %s; %d other requests: p50 %s, p99 %s, longest %s", len(m.ids), commands,
-		time.Since(begin).Round(time.Second), len(times), times[len(times)/2], p99, times[len(times)-1])
+	t.Logf("%d jobs in %d commands and %s; %d other requests: p50 %s, p99 %s (before: %s), longest %s", len(m.ids),
+		commands, time.Since(begin).Round(time.Second), len(times), times[len(times)/2], p99, usualP99, times[len(times)-1])
 	if commands > len(m.ids)/10 {
 		t.Error("too many commands")
 	}
-	if *soak && p99 > 100*time.Millisecond {
-		t.Error("other requests are too slow")
+	if *soak && p99 > 8*usualP99 {
+		t.Errorf("99 %% of the other requests took up to %s, want at most eight times the %s before", p99, usualP99)
 	}
-	if kept := m.count(t, "bob"); kept != created {
-		t.Errorf("%d of %d other jobs are left", kept, created)
+	if kept, want := m.count(t, "bob"), created+len(usual)/2; kept != want {
+		t.Errorf("%d of %d other jobs are left", kept, want)
 	}
+}
+
+// usualTimes returns the sorted times of the other requests while nothing is removed.
+func (m *manyJobs) usualTimes(t *testing.T) []time.Duration {
+	stop := m.startClients(t)
+	for tick := time.Tick(50 * time.Millisecond); m.count(t, "bob") < len(m.ids)/10 && !t.Failed(); {
+		<-tick
+	}
+	return stop()
 }
 
 // startClients lets bob create and read jobs. stop returns the sorted times of the requests.
