@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
 	"strings"
 	"testing"
 
+	"consort/shared/testenv"
 	"consort/shared/votable"
 	"github.com/google/go-cmp/cmp"
 )
@@ -112,15 +112,12 @@ func TestLongTexts(t *testing.T) {
 	document := tableOf(`<FIELD name="a" datatype="char" arraysize="*"><DESCRIPTION>`+long+`</DESCRIPTION></FIELD>`,
 		"<TABLEDATA><TR><TD>"+long+"</TD></TR><TR><TD>short<!-- --> one</TD></TR></TABLEDATA>")
 
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	r, rows, err := readRows(document)
-	runtime.ReadMemStats(&after)
+	var r *votable.Reader
+	var rows [][]string
+	var err error
+	testenv.CheckAllocations(t, 50<<20, func() { r, rows, err = readRows(document) })
 	if err != nil || len(rows) != 2 {
 		t.Fatal(rows, err)
-	}
-	if used := after.TotalAlloc - before.TotalAlloc; used > 50<<20 {
-		t.Errorf("allocated %d bytes for a document of %d", used, len(document))
 	}
 	whole := strings.ReplaceAll(long, "<!---->", "")
 	if r.Fields()[0].Description != whole || rows[0][0] != whole || rows[1][0] != "short one" {
