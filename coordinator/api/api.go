@@ -31,6 +31,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
 	"consort/shared/config"
+	"consort/shared/meter"
 	"consort/shared/telemetry"
 )
 
@@ -141,6 +142,7 @@ type Server struct {
 	cfg     Config
 	app     *fiber.App
 	metrics *metrics
+	queue   *meter.Queue
 
 	validHost atomic.Pointer[string] // the last one that isValidHost has accepted
 	// base is the context of all requests. It ends after the StopTimeout.
@@ -153,7 +155,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.setDefaults(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, metrics: newMetrics(cfg.Registerer)}
+	s := &Server{cfg: cfg, metrics: newMetrics(cfg.Registerer), queue: meter.NewQueue()}
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
 		Immutable:                    true, // handlers may keep strings after the request

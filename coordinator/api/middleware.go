@@ -43,7 +43,9 @@ func (s *Server) handleRequest(c *fiber.Ctx) error {
 		id = ids.NewKey()
 	}
 	request.SetInfo(c, &request.Info{ID: id, Principal: auth.Principal{Anonymous: true}, Client: s.clientAddress(c)})
-	c.SetUserContext(telemetry.WithRequest(s.base, id))
+	ctx, counted := s.queue.Begin(telemetry.WithRequest(s.base, id), request.HasLeft(c))
+	defer counted.Close()
+	c.SetUserContext(ctx)
 	c.Set(requestIDHeader, id)
 
 	err := s.nextWithRecover(c)
@@ -246,6 +248,7 @@ func (s *Server) authenticate(c *fiber.Ctx) error {
 			auth.ErrUnauthenticated)
 	}
 	p.Client, p.Link = request.Client(c), page.Link(c)
+	request.Meter(c).SetUser(p.Owner())
 	info := request.GetInfo(c)
 	info.Principal, info.IsAuthor = p, s.cfg.Guard.Allow(p, auth.UploadDefinition, auth.Cluster) == nil
 	info.IsAdmin = s.cfg.Guard.Allow(p, auth.ReadAttention, auth.Cluster) == nil

@@ -27,6 +27,7 @@ import (
 	"consort/coordinator/sweeps"
 	"consort/coordinator/uploads"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -138,6 +139,7 @@ var rules = []rule{
 	{cluster.ErrRefused, http.StatusConflict, "conflict"},
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},
+	{meter.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{jobs.ErrBusy, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrNotSafe, http.StatusServiceUnavailable, siteapi.CodeBusy},
 	{content.ErrAway, http.StatusServiceUnavailable, siteapi.CodeBusy},
@@ -162,6 +164,9 @@ func Classify(err error) Response {
 		return Response{Status: fe.Code, Code: codeForStatus(fe.Code), Message: routerMessage(fe)}
 	}
 
+	if limit, isLimit := errors.AsType[*meter.LimitError](err); isLimit {
+		return Classify(TooLarge(limit.Message))
+	}
 	var retry *auth.RetryError
 	if errors.As(err, &retry) {
 		return Response{

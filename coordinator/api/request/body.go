@@ -14,6 +14,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
+	"consort/shared/meter"
 	"consort/shared/userapi"
 )
 
@@ -61,12 +62,15 @@ func newBodyReader(c *fiber.Ctx, stream io.Reader, limit int64) io.Reader {
 	if stream == http.NoBody {
 		return stream
 	}
-	return &bodyReader{stream: stream, setDeadline: c.Context().SetReadDeadline, limit: limit, begun: time.Now()}
+	return &bodyReader{
+		stream: stream, setDeadline: c.Context().SetReadDeadline, meter: Meter(c), limit: limit, begun: time.Now(),
+	}
 }
 
 type bodyReader struct {
 	stream      io.Reader
 	setDeadline func(time.Time) error
+	meter       *meter.Meter
 	limit       int64
 	begun       time.Time
 	read        int64
@@ -88,6 +92,7 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 
 	n, err := b.stream.Read(p)
 	b.read += int64(n)
+	b.meter.Talked()
 	switch {
 	case b.limit > 0 && b.read > b.limit:
 		b.err = tooLarge(b.limit)

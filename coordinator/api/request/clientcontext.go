@@ -22,6 +22,15 @@ func ClientContext(c *fiber.Ctx) (ctx context.Context, stop context.CancelFunc) 
 	return ctx, stop
 }
 
+// HasLeft returns a function that reports whether the client has closed its connection. It can outlive the request.
+func HasLeft(c *fiber.Ctx) func() bool {
+	conn := c.Context().Conn()
+	return func() bool {
+		socket := socketOf(conn)
+		return socket != nil && isDisconnected(socket)
+	}
+}
+
 func cancelWhenDisconnected(ctx context.Context, stop context.CancelFunc, socket syscall.RawConn) {
 	tick := time.NewTicker(checkClientEvery)
 	defer tick.Stop()

@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
+	"consort/shared/meter"
 )
 
 // MaxSegment is the maximum length in bytes of one decoded segment of a path.
@@ -80,6 +81,9 @@ func InvitationURL(c *fiber.Ctx, secret string) string { return Base(c) + "/pass
 // Context returns the context of a request. It has the request id for the log, and ends when the server stops. It does
 // not end when the client disconnects; ClientContext does.
 func Context(c *fiber.Ctx) context.Context { return c.UserContext() }
+
+// Meter returns what counts the memory and the time of a request.
+func Meter(c *fiber.Ctx) *meter.Meter { return meter.From(Context(c)) }
 
 // IdempotencyKey returns the Idempotency-Key of the request, empty if there is none.
 func IdempotencyKey(c *fiber.Ctx) (string, error) {

@@ -24,12 +24,15 @@ func Stream(c *fiber.Ctx, contentType string, write func(w *bufio.Writer, flush 
 		c.Context().SetBodyStream(http.NoBody, -1) // of no known length, rather than of length 0
 		return nil
 	}
-	extend := deadlineExtender(c)
+	extend, counted := deadlineExtender(c), request.Meter(c)
+	done := counted.Keep()
 	c.Context().SetBodyStreamWriter(func(w *bufio.Writer) {
+		defer done()
 		write(w, func() error {
 			if extend() != nil || w.Flush() != nil {
 				return errDisconnected
 			}
+			counted.Talked()
 			return nil
 		})
 	})

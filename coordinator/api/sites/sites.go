@@ -75,7 +75,9 @@ func (h *Handlers) authenticate(c *fiber.Ctx) (string, error) {
 	if !strings.EqualFold(scheme, "bearer") {
 		return "", siteapi.ErrBadToken
 	}
-	return h.Sites.Authenticate(request.Context(c), strings.TrimSpace(token))
+	site, err := h.Sites.Authenticate(request.Context(c), strings.TrimSpace(token))
+	request.Meter(c).SetUser("site " + site)
+	return site, err
 }
 
 // authenticateAttempt returns the attempt that the path names, with the site that sent the request.
