@@ -54,11 +54,12 @@ var (
 
 // ParseNumber reads a number: 1.5, 2e-3, 1D-3, −5.4, 1.5×10⁻³, 1 000 000, or +Inf.
 func ParseNumber(text string) (Number, error) {
-	if len(text) < maxExponent && text != "" && strings.Trim(text, "0123456789") == "" { // the most common form
-		return wholeNumber(text), nil
+	whole, fraction, _ := strings.Cut(text, ".")
+	if whole != "" && strings.Trim(whole, digits) == "" && strings.Trim(fraction, digits) == "" { // the most common form
+		return newNumber("", whole, fraction, "")
 	}
 	text = plainNumbers(text)
-	if groupsPattern.MatchString(text) {
+	if strings.ContainsAny(text, " _'") && groupsPattern.MatchString(text) {
 		text = withoutGroups.Replace(text)
 	}
 	switch strings.ToLower(text) {
@@ -75,27 +76,31 @@ func ParseNumber(text string) (Number, error) {
 	case m == nil || m[2]+m[3] == "":
 		return Number{}, errNumber
 	}
-	significant := strings.TrimLeft(m[2]+m[3], "0")
-	n := Number{negative: m[1] == "-", digits: strings.TrimRight(significant, "0")}
+	return newNumber(m[1], m[2], m[3], m[4])
+}
+
+const digits = "0123456789"
+
+// newNumber returns the number with the parts of numberPattern.
+func newNumber(sign, whole, fraction, exponent string) (Number, error) {
+	significant := strings.TrimLeft(whole+fraction, "0")
+	n := Number{negative: sign == "-", digits: strings.TrimRight(significant, "0")}
 	if n.digits == "" {
 		return n, nil
 	}
-	power, err := strconv.ParseInt(cmp.Or(m[4], "0"), 10, 32)
-	n.exponent = int(power) + len(significant) - len(m[3]) - 1
+	power, err := strconv.ParseInt(cmp.Or(exponent, "0"), 10, 32)
+	n.exponent = int(power) + len(significant) - len(fraction) - 1
 	if err != nil || max(n.exponent, -n.exponent) > maxExponent {
 		return Number{}, fmt.Errorf("must have an exponent from -%d to %d", maxExponent, maxExponent)
 	}
 	return n, nil
 }
 
-// wholeNumber returns the number of a text that has only digits.
-func wholeNumber(digits string) Number {
-	significant := strings.TrimLeft(digits, "0")
-	return Number{digits: strings.TrimRight(significant, "0"), exponent: max(0, len(significant)-1)}
-}
-
 // plainNumbers replaces the characters and the powers of ten of papers.
 func plainNumbers(text string) string {
+	if strings.Trim(text, digits+".eE+-") == "" { // as programs write them; a large table has millions
+		return text
+	}
 	text = markOverPoint.ReplaceAllString(usertext.Plain(text), "$1.$4$2$3")
 	if !strings.Contains(text, "10") {
 		return text

@@ -39,8 +39,11 @@ var quantityPattern = regexp.MustCompile(`^([+-]?[0-9.,]*[0-9.](?:[eEdD][+-]?[0-
 // WithoutUnit returns a number without the unit that follows it. No unit is converted: another one is an error.
 func WithoutUnit(text, unit string) (string, error) {
 	text = plainNumbers(text)
+	if _, err := ParseNumber(text); err == nil {
+		return text, nil
+	}
 	m := quantityPattern.FindStringSubmatch(text)
-	if _, err := ParseNumber(text); err == nil || m == nil {
+	if m == nil {
 		return text, nil
 	}
 	if SameUnit(m[2], plainNumbers(unit)) {
