@@ -94,6 +94,7 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 	}
 
 	coordinator.SetThreads()
+	keepBelowMemoryCap()
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)

@@ -83,6 +83,7 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 		return err
 	}
 	coordinator.SetThreads()
+	keepBelowMemoryCap()
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)
