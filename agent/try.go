@@ -190,10 +190,11 @@ func (job *TryJob) addFolder(cache *staging.Cache, in siteapi.Input, archive io.
 	if problem := d.FolderProblem(d.Input(in.Name)); problem != "" {
 		return in, fmt.Errorf("%s is a folder, and %s", in.FileName, problem)
 	}
-	list, err := filelist.ReadTar(archive, in.FileName, func(e *filelist.Entry, r io.Reader) (err error) {
+	store := func(e *filelist.Entry, r io.Reader) (err error) {
 		e.SHA256, _, err = addToCache(cache, r)
 		return err
-	}, func() error { return nil })
+	}
+	list, err := filelist.ReadTar(context.Background(), archive, in.FileName, store, func() error { return nil })
 	if err == nil {
 		in.Size = list.Size()
 		in.SHA256, in.ListSize, err = addToCache(cache, bytes.NewReader(list.Text()))

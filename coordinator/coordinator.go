@@ -288,7 +288,7 @@ func (s *Server) buildServices(context.Context) error {
 		Ready: s.ready, CatchUp: s.catchUp, Notice: s.notice, ClusterID: s.identity.Cluster, NodeURLs: s.nodeURLs,
 		Registerer: s.registry, PublicURL: s.cfg.PublicURL, LocalOnly: s.cfg.LocalOnly,
 		Proxies: s.cfg.Proxies, RecordLogin: s.accounts.RecordResult, AddApplicationUser: s.accounts.AddApplicationUser,
-		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(),
+		Origins: s.cfg.Origins, Brand: s.cfg.Web.brand(), Former: s.formerRoutes(), TempDir: s.files.TempDir,
 		Announcement: func() string { return s.sites.Announcement().GetText() },
 	})
 	return err

@@ -75,6 +75,8 @@ type Config struct {
 	Brand page.Brand
 	// Announcement returns the text that all pages show, or "". Default: there is none.
 	Announcement func() string
+	// TempDir returns the folder in which large bodies wait for their turn. Default: they wait in memory.
+	TempDir func() (string, error)
 	// LocalOnly refuses anonymous requests unless they were sent to localhost, 127.0.0.1 or [::1] without a proxy. It
 	// is for a server on one person's machine (consort dev).
 	LocalOnly bool
@@ -155,7 +157,8 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.setDefaults(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, metrics: newMetrics(cfg.Registerer), queue: meter.NewQueue()}
+	s := &Server{cfg: cfg, queue: meter.NewQueue()}
+	s.metrics = newMetrics(cfg.Registerer, s.queue)
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
 		Immutable:                    true, // handlers may keep strings after the request

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"consort/shared/meter"
 )
 
 // metrics measures requests by the pattern of their route. Paths would give a time series for each job.
@@ -21,14 +23,19 @@ type series struct {
 	statusClass   int
 }
 
-func newMetrics(r prometheus.Registerer) *metrics {
+func newMetrics(r prometheus.Registerer, queue *meter.Queue) *metrics {
 	m := &metrics{series: map[series]prometheus.Observer{}, duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "consort_http_request_seconds",
 		Help:    "Time from the header of a request to its answer, waits included.",
 		Buckets: []float64{.001, .003, .01, .03, .1, .3, 1, 3, 10, 60},
 	}, []string{"method", "route", "status"})}
 	if r != nil {
-		r.MustRegister(m.duration)
+		r.MustRegister(m.duration, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "consort_http_waiting_requests", Help: "Large requests that wait for memory.",
+		}, func() float64 {
+			_, waiting := queue.Load()
+			return float64(waiting)
+		}))
 	}
 	return m
 }

@@ -172,7 +172,7 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	info := request.GetInfo(c)
 	info.Base, info.CanLogin = base, s.cfg.Guard.CanLogin()
 	page.SetBrand(c, &s.cfg.Brand)
-	info.Announcement = s.cfg.Announcement
+	info.Announcement, info.TempDir = s.cfg.Announcement, s.cfg.TempDir
 	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
 	return c.Next()
 }

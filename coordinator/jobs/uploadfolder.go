@@ -10,6 +10,7 @@ import (
 
 	"consort/coordinator/content"
 	"consort/shared/filelist"
+	"consort/shared/meter"
 )
 
 // Small files of a folder are stored side by side, because each mostly waits for the disk and for other nodes.
@@ -35,7 +36,8 @@ func (u *Uploads) PutFolder(
 		return err
 	}
 
-	list, err := filelist.ReadTar(archive, name, func(e *filelist.Entry, r io.Reader) error {
+	counted := meter.From(ctx)
+	list, err := filelist.ReadTar(ctx, archive, name, func(e *filelist.Entry, r io.Reader) error {
 		if totalLimit -= e.Size; e.Size > fileLimit || totalLimit < 0 {
 			return fmt.Errorf("%.200s: %w", e.Path, content.ErrTooLarge)
 		}
@@ -43,14 +45,17 @@ func (u *Uploads) PutFolder(
 			return u.overLimit()
 		}
 		source := &tarSource{r}
-		if e.Size > smallUpload {
+		if e.Size > smallUpload || counted.TakeNow(int(e.Size)) != nil {
 			return put(e, source)
 		}
 		data := make([]byte, e.Size)
 		if _, err := io.ReadFull(source, data); err != nil {
 			return err
 		}
-		work.Go(func() error { return put(e, bytes.NewReader(data)) })
+		work.Go(func() error {
+			defer counted.Release(len(data))
+			return put(e, bytes.NewReader(data))
+		})
 		return failed.Err()
 	}, work.Wait)
 	if err != nil {
@@ -58,6 +63,9 @@ func (u *Uploads) PutFolder(
 	}
 	if u.listed += len(list); u.listed > maxListed {
 		return nil, errTooManyListed
+	}
+	if err := counted.Take(list.TextSize()); err != nil {
+		return nil, err
 	}
 	text := list.Text()
 	return list, u.count(content.File{SHA256: filelist.Hash(text), Size: list.Size() + int64(len(text))})

@@ -4,6 +4,7 @@ package filelist
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -53,12 +54,23 @@ func New(entries []Entry) (List, error) {
 
 // Text returns the stored form: the sorted lines "<sha256>  <path>". For files, sha256sum prints the same.
 func (l List) Text() []byte {
-	lines := make([]string, len(l))
-	for i, e := range l {
-		lines[i] = e.SHA256 + "  " + e.Path + "\n"
+	lines := slices.Clone(l)
+	slices.SortFunc(lines, func(a, b Entry) int {
+		return cmp.Or(strings.Compare(a.SHA256, b.SHA256), strings.Compare(a.Path, b.Path))
+	})
+	text := make([]byte, 0, l.TextSize())
+	for _, e := range lines {
+		text = append(append(append(append(text, e.SHA256...), "  "...), e.Path...), '\n')
 	}
-	slices.Sort(lines)
-	return []byte(strings.Join(lines, ""))
+	return text
+}
+
+// TextSize returns the length of Text.
+func (l List) TextSize() (bytes int) {
+	for _, e := range l {
+		bytes += len(e.SHA256) + len("  ") + len(e.Path) + len("\n")
+	}
+	return bytes
 }
 
 // Hash returns the SHA-256 of the text of a list.

@@ -3,6 +3,7 @@ package filelist
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -81,7 +82,7 @@ type text struct{ *strings.Reader }
 func (text) Close() error { return nil }
 
 func readTar(archive io.Reader) (List, error) {
-	return ReadTar(archive, "x", func(e *Entry, r io.Reader) error {
+	return ReadTar(context.Background(), archive, "x", func(e *Entry, r io.Reader) error {
 		content, err := io.ReadAll(r)
 		e.SHA256 = Hash(content)
 		return err

@@ -3,14 +3,16 @@ package filelist
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"consort/shared/meter"
 )
 
 // TarType is the media type of a tar file with the content of an uploaded folder.
@@ -155,23 +157,22 @@ func (t *Tar) Close() error {
 }
 
 // ReadTar returns the list of a tar file as the content of a folder with a name. store gets each file. It must set the
-// SHA256 of the entry, at the latest when wait returns, which is called once at the end.
-func ReadTar(r io.Reader, name string, store func(*Entry, io.Reader) error, wait func() error) (List, error) {
-	found, err := readEntries(&counter{Reader: r}, name, store)
+// SHA256 of the entry, at the latest when wait returns, which is called once at the end. The meter of ctx counts the
+// list.
+func ReadTar(
+	ctx context.Context, r io.Reader, name string, store func(*Entry, io.Reader) error, wait func() error,
+) (List, error) {
+	found, err := readEntries(meter.From(ctx), &counter{Reader: r}, name, store)
 	if err = errors.Join(wait(), err); err != nil {
 		return nil, err
 	}
 
-	hasContent := map[string]bool{}
-	for _, e := range found {
-		for dir := path.Dir(strings.TrimSuffix(e.Path, "/")); dir != "." && !hasContent[dir+"/"]; dir = path.Dir(dir) {
-			hasContent[dir+"/"] = true
-		}
-	}
-	entries := []Entry{{Path: name + "/"}}
-	for _, e := range found {
-		if !hasContent[e.Path] {
-			entries = append(entries, *e)
+	slices.SortFunc(found, func(a, b *Entry) int { return strings.Compare(a.Path, b.Path) })
+	entries, keptBelow := []Entry{{Path: name + "/"}}, ""
+	for _, e := range slices.Backward(found) { // the content of a folder comes before it
+		hasContent := IsFolder(e.Path) && len(keptBelow) > len(e.Path) && strings.HasPrefix(keptBelow, e.Path)
+		if !hasContent {
+			entries, keptBelow = append(entries, *e), e.Path
 		}
 	}
 	return New(entries)
@@ -194,7 +195,12 @@ func (c *counter) Read(p []byte) (int, error) {
 
 func padded(size int64) int64 { return (size + tarBlock - 1) / tarBlock * tarBlock }
 
-func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (found []*Entry, _ error) {
+// entryMemory is the memory in bytes of an entry, without its path.
+const entryMemory = 128
+
+func readEntries(
+	counted *meter.Meter, r *counter, name string, store func(*Entry, io.Reader) error,
+) (found []*Entry, _ error) {
 	for archive, files := tar.NewReader(r), 0; ; {
 		start := padded(r.n)
 		h, err := archive.Next()
@@ -230,6 +236,9 @@ func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (
 		}
 		if found = append(found, e); files > MaxFiles || len(found)-files > MaxFiles {
 			return nil, ErrTooMany
+		}
+		if err := counted.Take(entryMemory + len(e.Path)); err != nil {
+			return nil, err
 		}
 		if !IsFolder(e.Path) {
 			if err := store(e, archive); err != nil {

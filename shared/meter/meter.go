@@ -45,6 +45,12 @@ var (
 	errLeft = fmt.Errorf("the client has left: %w", context.Canceled)
 )
 
+// Stopped reports whether an error is one of a meter, and so no fault of the input that was being read.
+func Stopped(err error) bool {
+	_, isLimit := errors.AsType[*LimitError](err)
+	return isLimit || errors.Is(err, ErrBusy) || errors.Is(err, context.Canceled)
+}
+
 // Meter counts for one request. It is safe for concurrent use. A nil Meter accepts everything.
 type Meter struct {
 	queue   *Queue
@@ -124,6 +130,19 @@ func (m *Meter) wait(w *waiter) error {
 // Release ends what Take has counted.
 func (m *Meter) Release(bytes int) {
 	m.locked(func(q *Queue) { q.shrink(m, max(0, m.used-bytes)) })
+}
+
+// HasTurn reports whether other large requests must wait for this one.
+func (m *Meter) HasTurn() (has bool) {
+	m.locked(func(q *Queue) { has = q.turn == m })
+	return has
+}
+
+// Scope returns a function that releases all that was taken since. It is for work that a request can do several times.
+func (m *Meter) Scope() (end func()) {
+	var before int
+	m.locked(func(*Queue) { before = m.used })
+	return func() { m.locked(func(q *Queue) { q.shrink(m, min(m.used, before)) }) }
 }
 
 // TakeDisk counts bytes that the request keeps in a temporary file, until its end. It fails with ErrBusy.

@@ -1,13 +1,10 @@
 package request
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"reflect"
 	"strings"
 	"time"
 
@@ -15,7 +12,6 @@ import (
 
 	"consort/coordinator/api/httperror"
 	"consort/shared/meter"
-	"consort/shared/userapi"
 )
 
 // Limits for slow clients.
@@ -123,7 +119,7 @@ func tooLarge(limit int64) error {
 // receivedBody is the size in bytes up to which fasthttp receives a body together with the header.
 const receivedBody = 8 << 10
 
-// ReadBody returns a body of at most limit bytes.
+// ReadBody returns a body of at most limit bytes, counted like ReadAll.
 func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
 	stream, err := bodyStream(c, limit)
 	if err != nil {
@@ -131,72 +127,11 @@ func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
 	}
 	n := c.Context().Request.Header.ContentLength()
 	if n <= 0 || n > receivedBody {
-		return io.ReadAll(newBodyReader(c, stream, limit))
+		return ReadAll(c, newBodyReader(c, stream, limit))
 	}
 	data := make([]byte, n)
 	if _, err := io.ReadFull(stream, data); err != nil {
 		return nil, bodyError(err)
 	}
-	return data, nil
-}
-
-// JSON decodes a body of at most limit bytes into v. It ignores unknown fields, so that newer clients can use older
-// servers. It refuses text after the value.
-func JSON(c *fiber.Ctx, limit int64, v any) error {
-	data, err := ReadBody(c, limit)
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(data, v); err != nil {
-		return httperror.BadRequest("invalid JSON in the body: " + jsonProblem(err))
-	}
-	return nil
-}
-
-// jsonProblem describes an error of package encoding/json without the names of Go types.
-func jsonProblem(err error) string {
-	var syntax *json.SyntaxError
-	var wrong *json.UnmarshalTypeError
-	var field userapi.FieldError
-	switch {
-	case errors.As(err, &field):
-		return field.Error()
-	case errors.As(err, &syntax):
-		return fmt.Sprintf("it is malformed at byte %d", syntax.Offset)
-	case errors.As(err, &wrong) && wrong.Field == "":
-		return fmt.Sprintf("it must be %s, not %s", jsonType(wrong.Type), withArticle(wrong.Value))
-	case errors.As(err, &wrong):
-		return fmt.Sprintf("%s must be %s, not %s", shorten(wrong.Field), jsonType(wrong.Type), withArticle(wrong.Value))
-	}
-	return "a value has the wrong form"
-}
-
-// jsonType returns the name of the JSON type for a Go type.
-func jsonType(t reflect.Type) string {
-	switch t.Kind() {
-	case reflect.Bool:
-		return "true or false"
-	case reflect.String:
-		return "a string"
-	case reflect.Slice, reflect.Array:
-		return "an array"
-	case reflect.Struct, reflect.Map:
-		return "an object"
-	case reflect.Float32, reflect.Float64:
-		return "a number"
-	}
-	return "a whole number that is not too large"
-}
-
-// withArticle returns an article with the name that package encoding/json gives a value. It leaves out the digits that
-// follow the name "number".
-func withArticle(value string) string {
-	value, _, _ = strings.Cut(value, " ")
-	switch value {
-	case "array", "object":
-		return "an " + value
-	case "bool":
-		return "true or false"
-	}
-	return "a " + value
+	return data, Meter(c).Take(n)
 }

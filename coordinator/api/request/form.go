@@ -1,6 +1,7 @@
 package request
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -193,9 +194,15 @@ func checkCharset(charset string) error {
 	return unsupported("unsupported charset; send forms in UTF-8")
 }
 
+// fieldMemory is the memory in bytes of a field of a form, without its name and its value.
+const fieldMemory = 200
+
 func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 	data, err := ReadBody(c, limits.Form)
 	if err != nil {
+		return nil, err
+	}
+	if err := Meter(c).Take(2*len(data) + fieldMemory*bytes.Count(data, []byte("&"))); err != nil {
 		return nil, err
 	}
 	pairs, err := parsePairs(string(data), int(limits.Value))

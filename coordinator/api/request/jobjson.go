@@ -1,15 +1,10 @@
 package request
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"mime"
 	"slices"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -27,7 +22,7 @@ func JSONWithFiles(c *fiber.Ctx, store Store, v any) ([]jobs.Upload, error) {
 		if err != nil || len(data) == 0 {
 			return nil, err
 		}
-		return nil, decodeStrictly(data, v)
+		return nil, decodeStrictly(c, data, v)
 	}
 
 	limits.Value, limits.Document = limits.Form, userapi.RequestPart
@@ -47,52 +42,5 @@ func JSONWithFiles(c *fiber.Ctx, store Store, v any) ([]jobs.Upload, error) {
 	if !given {
 		return form.Files, nil
 	}
-	return form.Files, decodeStrictly([]byte(text), v)
-}
-
-// StrictJSON is JSON for requests that start work. It refuses unknown fields, because a job would run with a default
-// in place of what was mistyped.
-func StrictJSON(c *fiber.Ctx, limit int64, v any) error {
-	data, err := ReadBody(c, limit)
-	if err != nil {
-		return err
-	}
-	return decodeStrictly(data, v)
-}
-
-// KnownJSON is StrictJSON for a body that has no values of a job.
-func KnownJSON(c *fiber.Ctx, limit int64, v any) error {
-	data, err := ReadBody(c, limit)
-	if err != nil {
-		return err
-	}
-	return decodeKnownFields(data, v, "")
-}
-
-func decodeStrictly(data []byte, v any) error {
-	return decodeKnownFields(data, v, `; parameters and inputs belong into "values"`)
-}
-
-// decodeKnownFields refuses a field that v does not have, and adds advice to that message.
-func decodeKnownFields(data []byte, v any, advice string) error {
-	data = bytes.TrimPrefix(data, []byte("\uFEFF")) // editors on Windows write it
-	if !utf8.Valid(data) {
-		return httperror.BadRequest("invalid JSON in the body: it is not UTF-8")
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	err := d.Decode(v)
-	if err == nil {
-		if _, err := d.Token(); err != io.EOF {
-			return httperror.BadRequest("invalid JSON in the body: there is text after its end")
-		}
-		return nil
-	}
-	problem := jsonProblem(err)
-	if name, isUnknown := strings.CutPrefix(err.Error(), "json: unknown field "); isUnknown {
-		problem = "unknown field " + shorten(name) + advice
-	} else if err == io.EOF || err == io.ErrUnexpectedEOF {
-		problem = "it is incomplete"
-	}
-	return httperror.BadRequest("invalid JSON in the body: " + problem)
+	return form.Files, decodeStrictly(c, []byte(text), v)
 }

@@ -19,6 +19,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
 	"consort/shared/filelist"
+	"consort/shared/meter"
 	"consort/shared/userapi"
 )
 
@@ -38,6 +39,7 @@ type formReader struct {
 // and has its own limit.
 type fieldLimiter struct {
 	r      io.Reader
+	meter  *meter.Meter
 	left   int64
 	inFile bool // the content of a file is being read
 }
@@ -51,6 +53,9 @@ func (l *fieldLimiter) Read(p []byte) (int, error) {
 	}
 	n, err := l.r.Read(p[:min(int64(len(p)), l.left)])
 	l.left -= int64(n)
+	if refusal := l.meter.TakeNow(3 * n); refusal != nil { // for buffers that grow, and for the fields
+		return 0, refusal
+	}
 	return n, err
 }
 
@@ -65,7 +70,7 @@ func parseMultipart(c *fiber.Ctx, boundary string, limits Limits, store Store) (
 
 	p := &formReader{
 		form: limits.emptyForm(), limits: limits, store: store, assigned: map[int]bool{},
-		fieldLimit: &fieldLimiter{r: body, left: limits.Form + headerAllowance},
+		fieldLimit: &fieldLimiter{r: body, meter: Meter(c), left: limits.Form + headerAllowance},
 	}
 
 	ctx := Context(c)
@@ -91,7 +96,7 @@ func multipartError(err error) error {
 	switch {
 	case errors.As(err, &own):
 		return own
-	case errors.Is(err, content.ErrTooLarge), errors.Is(err, errStore):
+	case errors.Is(err, content.ErrTooLarge), errors.Is(err, errStore), errors.Is(err, meter.ErrBusy):
 		return err
 	}
 	return httperror.BadRequest("the multipart form is malformed or incomplete")

@@ -1,7 +1,8 @@
 // Package request reads what HTTP clients send, with limits for everything:
 //
 //	form.go, multipart.go  forms with parameters and files; FormLimits has the limits
-//	body.go                bodies and JSON, and the limits for slow clients
+//	body.go, spool.go      bodies, and the limits for slow clients
+//	json.go, jsonshape.go  JSON, and how much memory it needs
 //	pairs.go               the query
 //	request.go             who sent the request, and the parameters of its path
 //	clientcontext.go       whether the client is still connected
@@ -41,6 +42,8 @@ type Info struct {
 	ReadsCluster bool // the principal is an operator or an auditor
 
 	Announcement func() string // returns the text that all pages show, or ""; may be nil
+
+	TempDir func() (string, error) // returns the folder for large bodies; may be nil
 }
 
 type infoKey struct{}

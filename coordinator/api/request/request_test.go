@@ -368,7 +368,7 @@ func TestJSONProblems(t *testing.T) {
 		`{"inner": {"limit": 1e99}}`: "inner.limit must be a whole number that is not too large, not a number",
 		`{"list": {}}`:               "list must be an array, not an object",
 		`[]`:                         "it must be an object, not an array",
-		`{"title": `:                 "it is malformed at byte 10",
+		`{"title": `:                 "it is incomplete",
 		`{"at": "yesterday"}`:        "a value has the wrong form",
 	} {
 		var v struct {

@@ -1,8 +1,9 @@
 package sites
 
 import (
+	"bytes"
 	"compress/gzip"
-	"encoding/json"
+	"fmt"
 	"io"
 
 	"github.com/gofiber/fiber/v2"
@@ -47,28 +48,44 @@ func (h *Handlers) readMessage(c *fiber.Ctx, a attempts.Attempt, limit int64, me
 		return err
 	}
 	defer body.Close()
-	data, err := io.ReadAll(body)
-	if err == nil && json.Unmarshal(data, message) != nil {
-		return httperror.BadRequest("the pieces are not the JSON of this request")
+	data, err := request.ReadAll(c, body)
+	if err != nil {
+		return err
 	}
-	return err
+	return request.DecodeJSON(c, data, message)
 }
 
 func readPoll(c *fiber.Ctx, poll any) error {
 	if !takeEncoding(c, "gzip") {
 		return request.JSON(c, maxPoll, poll)
 	}
-	body, err := request.Body(c, maxPoll)
+	packed, err := request.ReadBody(c, maxPoll)
 	if err != nil {
 		return err
 	}
-	var data []byte
-	plain, err := gzip.NewReader(body)
-	if err == nil {
-		data, err = io.ReadAll(io.LimitReader(plain, maxPoll))
+	plain, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return errNoGzip
 	}
-	if err != nil || json.Unmarshal(data, poll) != nil {
-		return httperror.BadRequest("the body is not a poll in gzip, or is too large")
+	data, err := request.ReadAll(c, unpacked{io.LimitReader(plain, maxPoll+1)})
+	if err != nil {
+		return err
 	}
-	return nil
+	if len(data) > maxPoll {
+		return httperror.TooLarge(fmt.Sprintf("the poll is too large; the limit is %d MiB", maxPoll>>20))
+	}
+	return request.DecodeJSON(c, data, poll)
+}
+
+var errNoGzip = httperror.BadRequest("the body is not in gzip")
+
+// unpacked blames the sender for the errors of gzip.
+type unpacked struct{ r io.Reader }
+
+func (u unpacked) Read(p []byte) (int, error) {
+	n, err := u.r.Read(p)
+	if err != nil && err != io.EOF {
+		err = errNoGzip
+	}
+	return n, err
 }

@@ -29,6 +29,9 @@ const (
 	maxPoll    = 16 << 20 // bytes of a poll: a journal of 100,000 attempts
 )
 
+// largePollWait is the longest wait in seconds of a poll that is so large that other requests wait for its memory.
+const largePollWait = 3
+
 // Config has the services that the handlers use.
 type Config struct {
 	Sites    *sites.Service
@@ -123,6 +126,9 @@ func (h *Handlers) poll(c *fiber.Ctx) error {
 	}
 	if r.Tags, err = h.Sites.OwnTags(r.Tags); err != nil {
 		return err
+	}
+	if request.Meter(c).HasTurn() {
+		r.Wait = min(r.Wait, largePollWait)
 	}
 	answer, err := h.Attempts.Poll(request.Context(c), site, r)
 	if err != nil {
