@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -27,10 +28,12 @@ type axis struct {
 	source     string // id of the sweep whose rows the choices are
 	sourceRows []int  // of that sweep
 	isNamed    bool   // the user has chosen the tags
+	// fileTags has the tags of each column of an input. It is nil if the choices have their tags.
+	fileTags [][]string
 }
 
 type choice struct {
-	cells []item
+	cells cells
 	tag   string // its part in the name of a row
 	place string // in a table, such as "line 7"
 }
@@ -42,7 +45,40 @@ func (e *expansion) varyingName(place, typed string) string {
 		e.add(cmp.Or(place, name), "", "a secret cannot vary, because the table would show it")
 		return ""
 	}
+	if name != "" && (e.plan.Fixed[name] != nil || e.varies[name]) {
+		e.add(name, "", "is given twice; it can either vary or have one value for all rows")
+		return ""
+	}
+	e.varies[name] = true
 	return name
+}
+
+// addAxis adds an axis that is to get so many choices, unless there would be too many rows.
+func (e *expansion) addAxis(a *axis, choices int) bool {
+	if e.rows *= choices; e.rows > sweep.MaxRows {
+		e.stop(errTooManyRows(e.rows))
+	}
+	if !e.take(choices * choiceMemory) {
+		return false
+	}
+	a.choices, e.axes = make([]choice, choices), append(e.axes, a)
+	return true
+}
+
+// choiceMemory is the memory of a choice in bytes, without its cells.
+const choiceMemory = 64
+
+// addCells adds cells to a choice, unless they are past a limit.
+func (e *expansion) addCells(c *choice, items ...item) bool {
+	for _, it := range items {
+		e.bytes += it.size()
+	}
+	if e.bytes > maxValueBytes {
+		e.stop(errValuesTooLarge)
+	}
+	more := pack(items...)
+	c.cells += more
+	return e.take(len(more) + len(more)/8)
 }
 
 func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
@@ -62,11 +98,19 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 	case each.Text != "" && len(texts) > 0:
 		err = errors.New("give either a text or a list of values")
 	case each.Text != "":
-		texts, err = sweep.Expand(each.Text, typeOf(e.definition, name).IsNumber())
+		var list *sweep.List
+		if list, err = sweep.ParseList(ctx, each.Text, typeOf(e.definition, name).IsNumber()); err != nil {
+			break
+		}
+		if rows := e.rows * list.Len(); rows > sweep.MaxRows { // before they are computed
+			return errTooManyRows(rows)
+		}
+		texts, err = list.Values(ctx)
 	case len(texts) == 0:
 		err = errors.New("has no values")
-	case len(texts) > sweep.MaxRows:
-		return errTooManyRows(len(texts))
+	}
+	if meter.Stopped(err) {
+		return err
 	}
 	if err != nil {
 		e.add(name, "", err.Error())
@@ -74,12 +118,16 @@ func (e *expansion) readEach(ctx context.Context, each userapi.Each) error {
 	}
 
 	a := &axis{columns: []string{name}}
-	for _, text := range texts {
-		a.choices = append(a.choices, choice{cells: []item{e.cell(name, name, text)}})
+	if !e.addAxis(a, len(texts)) {
+		return e.stopped
 	}
-	a.setTags(e.definition, func(row, _ int) string { return texts[row] })
-	e.axes = append(e.axes, a)
-	return nil
+	for row, text := range texts {
+		if !e.addCells(&a.choices[row], e.cell(name, name, text)) {
+			return e.stopped
+		}
+	}
+	e.nameAfterValues(a, func(row, _ int) string { return texts[row] })
+	return e.stopped
 }
 
 // readSource adds a row for each row of another sweep. Different results of one sweep stay together.
@@ -88,7 +136,7 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 	var source *outline
 	record, err := e.service.find(ctx, e.caller, name, auth.ReadJob)
 	if err == nil {
-		source, err = e.service.outline(record.Id)
+		source, err = e.service.openOutline(ctx, record)
 	}
 	switch {
 	case errors.Is(err, command.ErrNotFound):
@@ -110,10 +158,13 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 
 	id := source.Record.Id
 	i := slices.IndexFunc(e.axes, func(a *axis) bool {
-		return a.source == id && !slices.ContainsFunc(a.choices[0].cells, func(it item) bool { return it.Result == result })
+		hasResult := func(it item) bool { return it.Result == result }
+		return a.source == id && !slices.ContainsFunc(a.choices[0].cells.items(), hasResult)
 	})
 	if i < 0 {
-		i, e.axes = len(e.axes), append(e.axes, &axis{source: id, sourceRows: rows, choices: make([]choice, len(rows))})
+		if i = len(e.axes); !e.addAxis(&axis{source: id, sourceRows: rows}, len(rows)) {
+			return e.stopped
+		}
 	}
 	a := e.axes[i]
 	if !slices.Equal(slices.Sorted(slices.Values(a.sourceRows)), slices.Sorted(slices.Values(rows))) {
@@ -124,9 +175,11 @@ func (e *expansion) readSource(ctx context.Context, input, ref, where string) er
 	for n, row := range a.sourceRows {
 		c := &a.choices[n]
 		c.tag = source.Name(row)
-		c.cells = append(c.cells, item{Text: c.tag, Sweep: id, Row: uint32(row), Result: result})
+		if !e.addCells(c, item{Text: c.tag, Sweep: id, Row: uint32(row), Result: result}) {
+			break
+		}
 	}
-	return nil
+	return e.stopped
 }
 
 func (e *expansion) sourceProblem(input string, source *outline, result string) string {
@@ -156,11 +209,12 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 	a := new(axis)
 	var kept []int // the columns of the table with values
 	names := slices.IndexFunc(t.Columns, func(name string) bool { return strings.EqualFold(name, rowColumn) })
+	isUsed := usedColumns(t)
 	for i, typed := range t.Columns {
-		isEmpty := !slices.ContainsFunc(t.Rows, func(r userapi.TableLine) bool {
-			return i < len(r.Cells) && r.Cells[i] != ""
-		})
-		if i == names || typed == "" && isEmpty {
+		if len(e.problems) == maxProblems {
+			return
+		}
+		if i == names || typed == "" && !isUsed[i] {
 			continue
 		}
 		if typed == "" {
@@ -169,18 +223,25 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 		}
 		a.columns, kept = append(a.columns, e.varyingName(fmt.Sprint("column ", i+1), typed)), append(kept, i)
 	}
-	if len(e.problems) > 0 {
+	if len(t.Rows)*len(a.columns) > maxCells && len(e.problems) == 0 {
+		e.stop(errTooManyCells(len(t.Rows), len(a.columns)))
+	}
+	if len(e.problems) > 0 || !e.addAxis(a, len(t.Rows)) {
 		return
 	}
 
+	items := make([]item, len(a.columns))
 	for n, line := range t.Rows {
-		c := choice{place: line.Place(n)}
-		if len(line.Cells) != len(t.Columns) {
+		c := &a.choices[n]
+		if c.place = line.Place(n); len(line.Cells) != len(t.Columns) {
 			e.add(c.place, "", fmt.Sprintf("has %d cells, and the table has %d columns", len(line.Cells), len(t.Columns)))
 			return
 		}
 		for k, name := range a.columns {
-			c.cells = append(c.cells, e.cell(c.place+", column "+name, name, e.withUnit(name, t, kept[k], line.Cells[kept[k]])))
+			items[k] = e.cell(c.place+", column "+name, name, e.withUnit(name, t, kept[k], line.Cells[kept[k]]))
+		}
+		if !e.addCells(c, items...) {
+			return
 		}
 		if names >= 0 {
 			c.tag = usertext.Trim(line.Cells[names])
@@ -188,12 +249,21 @@ func (e *expansion) readTable(t *userapi.RowsTable) {
 				e.add(c.place+", column "+rowColumn, c.tag, problem)
 			}
 		}
-		a.choices = append(a.choices, c)
 	}
 	if a.isNamed = names >= 0; !a.isNamed {
-		a.setTags(e.definition, func(row, column int) string { return t.Rows[row].Cells[kept[column]] })
+		e.nameAfterValues(a, func(row, column int) string { return t.Rows[row].Cells[kept[column]] })
 	}
-	e.axes = append(e.axes, a)
+}
+
+// usedColumns reports for each column whether it has a value.
+func usedColumns(t *userapi.RowsTable) []bool {
+	isUsed := make([]bool, len(t.Columns))
+	for _, line := range t.Rows {
+		for i, cell := range line.Cells[:min(len(line.Cells), len(isUsed))] {
+			isUsed[i] = isUsed[i] || cell != ""
+		}
+	}
+	return isUsed
 }
 
 // withUnit adds the unit of a table's column to a cell, so that the check refuses another unit than the code's.

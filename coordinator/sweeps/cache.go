@@ -1,15 +1,30 @@
 package sweeps
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/meter"
 )
 
-// maxCachedRows limits the rows of all sweeps in memory. A row of a sheet needs about 1 kB.
-const maxCachedRows = 300_000
+// maxCached limits the memory of the cache, in bytes.
+const maxCached = 256 << 20
+
+// memoryOf returns about how many bytes the sheet of a sweep needs.
+func memoryOf(plan *command.File, rows, withJobs int) int {
+	const least = 1 << 20 // as which a small sweep counts, so that the cache's list stays short
+	return max(least, int(plan.GetSize())+100*rows+700*withJobs)
+}
+
+// Memory returns about how many bytes a sweep with its rows needs.
+func Memory(r *state.Sweep) int {
+	return memoryOf(r.Plan, int(r.Rows), int(r.Rows)-int(r.WithoutJob()))
+}
 
 // cache has the sweeps that were used last.
 type cache struct {
@@ -19,7 +34,10 @@ type cache struct {
 
 type cachedSweep struct {
 	id   string
-	rows int
+	size int // bytes; the cache's mutex guards it
+
+	// These have the generations of outline and sheet, for callers that must not wait for mu.
+	outlined, sheeted atomic.Uint64
 
 	mu      sync.Mutex
 	outline *outline
@@ -29,8 +47,7 @@ type cachedSweep struct {
 	nextSHA256 string
 }
 
-func (c *cache) entry(id string, rows int) *cachedSweep {
-	const leastRows = 1000 // as which a small sweep counts, so that the list stays short
+func (c *cache) entry(id string, size int) *cachedSweep {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := &cachedSweep{id: id}
@@ -38,16 +55,52 @@ func (c *cache) entry(id string, rows int) *cachedSweep {
 		e = c.entries[i]
 		c.entries = slices.Delete(c.entries, i, i+1)
 	}
-	e.rows, c.entries = max(rows, leastRows), append(c.entries, e)
+	e.size, c.entries = size, append(c.entries, e)
 
 	total := 0
 	for i, other := range slices.Backward(c.entries) {
-		if total += other.rows; total > maxCachedRows {
+		if total += other.size; total > maxCached && other != e {
 			c.entries = slices.Delete(c.entries, 0, i+1)
 			break
 		}
 	}
 	return e
+}
+
+// has reports whether the cache has the outline, and the sheet, of the present plan of a sweep.
+func (c *cache) has(r *state.Sweep) (outline, sheet bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range c.entries {
+		if e.id == r.Id {
+			return e.outlined.Load() >= r.Generation, e.sheeted.Load() > 0
+		}
+	}
+	return false, false
+}
+
+// openOutline is outline for a request.
+func (s *Service) openOutline(ctx context.Context, r *state.Sweep) (*outline, error) {
+	isCached, _ := s.cache.has(r)
+	return load(ctx, r, isCached, s.outline)
+}
+
+// openSheet is sheet for a request.
+func (s *Service) openSheet(ctx context.Context, r *state.Sweep) (*Sheet, error) {
+	hasOutline, hasSheet := s.cache.has(r)
+	return load(ctx, r, hasOutline && hasSheet, s.sheet)
+}
+
+// load makes a request wait until there is memory to read a sweep. Afterwards the cache counts that memory.
+func load[T any](ctx context.Context, r *state.Sweep, isCached bool, read func(id string) (*T, error)) (*T, error) {
+	if counted := meter.From(ctx); !isCached {
+		bytes := min(Memory(r), meter.MaxMemory/4) // that is enough to need the turn
+		if err := counted.Take(bytes); err != nil {
+			return nil, err
+		}
+		defer counted.Release(bytes)
+	}
+	return read(r.Id)
 }
 
 // outline returns a visible sweep as this node has it now.
@@ -68,6 +121,7 @@ func (s *Service) sheet(id string) (sheet *Sheet, err error) {
 			}
 		}
 		e.sheet = sheet
+		e.sheeted.Store(sheet.Record.Generation)
 		return nil
 	})
 	return sheet, err
@@ -77,7 +131,7 @@ func (s *Service) sheet(id string) (sheet *Sheet, err error) {
 func (s *Service) useCached(id string, use func(v *state.View, e *cachedSweep) error) error {
 	var e *cachedSweep
 	err := s.viewVisible(id, func(_ *state.View, record *state.Sweep) error {
-		e = s.cache.entry(id, int(record.Rows))
+		e = s.cache.entry(id, Memory(record))
 		return nil
 	})
 	if err != nil {
@@ -93,6 +147,7 @@ func (s *Service) useCached(id string, use func(v *state.View, e *cachedSweep) e
 				return err
 			}
 			e.outline = next
+			e.outlined.Store(record.Generation)
 		}
 		return use(v, e)
 	})

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
+	"consort/shared/meter"
 	"consort/shared/setting"
 	"consort/shared/userapi"
 )
@@ -34,11 +35,13 @@ func (s *Service) Retry(
 func (s *Service) retry(
 	ctx context.Context, p auth.Principal, name string, r *userapi.RetrySweep,
 ) (*userapi.SweepChange, error) {
+	counted := meter.From(ctx)
+	defer counted.Scope()()
 	record, err := s.find(ctx, p, name, auth.ChangeJob)
 	if err != nil {
 		return nil, err
 	}
-	old, err := s.sheet(record.Id)
+	old, err := s.openSheet(ctx, record)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +52,7 @@ func (s *Service) retry(
 	if err != nil {
 		return nil, err
 	}
-	changes, err := readChanges(old, r.Values)
+	changes, err := readChanges(counted, old, r.Values)
 	if err != nil {
 		return nil, err
 	}
@@ -65,13 +68,20 @@ func (s *Service) retry(
 		return change, s.describe(ctx, p, record.Id, change)
 	}
 
-	next := *old.plan
+	if err := counted.Take(old.Len() * rowMemory); err != nil {
+		return nil, err
+	}
+	next, shared, bytes := *old.plan, sharedChanges{}, 0
 	n := &saving{name: record.Name, old: old, plan: &next, generation: old.Record.Generation + 1, rows: rows}
 	next.Rows, next.Key = slices.Clone(next.Rows), r.Key
 	for _, i := range rows {
 		row := &next.Rows[i]
 		row.Since = n.generation
-		row.Changes, row.Settings = withChange(row.Changes, changes), withChange(row.Settings, r.Settings)
+		row.Changes = shared.of(withChange(row.Changes, changes))
+		row.Settings = shared.of(withChange(row.Settings, r.Settings))
+		if bytes += row.size(); bytes > maxValueBytes {
+			return nil, errValuesTooLarge
+		}
 	}
 	doubts, err := s.checkRetry(ctx, n)
 	if err != nil {
@@ -137,8 +147,8 @@ func (s *Service) readSecrets(p *plan) (all map[string][]string, err error) {
 }
 
 // readChanges returns the values of a retry by their declared names, in their standard spelling.
-func readChanges(sheet *Sheet, given map[string][]string) (map[string][]string, error) {
-	r, changes := &reader{definition: sheet.Definition}, map[string][]string{}
+func readChanges(counted *meter.Meter, sheet *Sheet, given map[string][]string) (map[string][]string, error) {
+	r, changes := &reader{definition: sheet.Definition, meter: counted}, map[string][]string{}
 	for _, typed := range slices.Sorted(maps.Keys(given)) {
 		name := r.name("", typed)
 		switch p := r.definition.Parameter(name); {

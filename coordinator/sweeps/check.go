@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
+	"consort/shared/meter"
 )
 
 // rowChecker checks the rows that are to get a job, as package jobs would check each job.
@@ -33,12 +35,13 @@ const maxDoubts = 5
 
 // check checks some rows. place returns where the n-th of them is in the user's table, or "".
 func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) string) error {
-	if err := c.plan.checkSize(); err != nil {
+	counted := meter.From(ctx)
+	if err := c.plan.checkSize(counted); err != nil {
 		return err
 	}
 	c.definition = c.published.Definition
 	for n, i := range rows {
-		if err := ctx.Err(); err != nil {
+		if err := cmp.Or(ctx.Err(), counted.Err()); err != nil {
 			return err
 		}
 		r := &c.plan.Rows[i]

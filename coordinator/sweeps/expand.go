@@ -1,11 +1,13 @@
 package sweeps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -19,13 +21,18 @@ type expansion struct {
 	reader
 	service *Service
 	caller  auth.Principal
+	plan    *plan
 	axes    []*axis
+	varies  map[string]bool // by declared names
+	rows    int             // that the axes give
+	bytes   int             // of the cells of all choices
 	secrets map[string][]string
 	places  []string // of the rows in the table, if there is one
 }
 
 func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, error) {
 	p := &plan{Format: planFormat, Fixed: map[string][]item{}, Settings: r.Settings, Reuse: r.Reuse, Key: r.Key}
+	e.plan, e.varies, e.rows = p, map[string]bool{}, 1
 	e.readFixed(p, r.Values)
 	if err := e.markGathered(ctx, p); err != nil {
 		return nil, err
@@ -34,14 +41,16 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 		e.readTable(r.Rows)
 	}
 	for _, each := range r.Each {
-		if err := e.readEach(ctx, each); err != nil {
+		if err := cmp.Or(e.stopped, e.meter.Err(), e.readEach(ctx, each)); err != nil {
 			return nil, err
 		}
 	}
 	if len(r.Each) == 0 && r.Rows == nil {
 		e.add("", "", "nothing varies; give values for each row, or a table of rows")
 	}
-	e.setColumns(p)
+	for _, a := range e.axes {
+		p.Columns = append(p.Columns, a.columns...)
+	}
 	if err := e.err(); err != nil {
 		return nil, err
 	}
@@ -50,7 +59,7 @@ func (e *expansion) expand(ctx context.Context, r *userapi.SubmitSweep) (*plan, 
 		return nil, err
 	}
 	if p.Folders = e.folders; r.OnlyFirst {
-		p.Rows = p.Rows[:1]
+		p.Rows = slices.Clone(p.Rows[:1])
 	}
 	return p, e.err()
 }
@@ -81,6 +90,9 @@ func (e *expansion) markGathered(ctx context.Context, p *plan) error {
 			if !gathers || it.SHA256 != "" || e.definition.Input(name) == nil {
 				continue
 			}
+			if err := e.meter.Err(); err != nil {
+				return err
+			}
 			source, err := e.service.find(ctx, e.caller, ref.Sweep, auth.ReadJob)
 			if err != nil && !errors.Is(err, command.ErrNotFound) {
 				return err
@@ -91,59 +103,47 @@ func (e *expansion) markGathered(ctx context.Context, p *plan) error {
 	return nil
 }
 
-func (e *expansion) setColumns(p *plan) {
-	for _, a := range e.axes {
-		for _, name := range a.columns {
-			if p.Fixed[name] != nil || slices.Contains(p.Columns, name) {
-				e.add(name, "", "is given twice; it can either vary or have one value for all rows")
-			}
-			p.Columns = append(p.Columns, name)
-		}
-	}
-}
-
 func errTooManyRows(n int) error {
 	return fmt.Errorf("%w: these are %d rows or more; a sweep has at most %d", command.ErrTooLarge, n, sweep.MaxRows)
 }
 
 // combine makes a row of every combination. The last axis changes fastest.
 func (e *expansion) combine(p *plan) error {
-	total := 1
-	for _, a := range e.axes {
-		if total *= len(a.choices); total > sweep.MaxRows {
-			return errTooManyRows(total)
-		}
-	}
-	bytes := 0
+	total, bytes, copied := e.rows, 0, 0
 	for _, a := range e.axes {
 		for _, c := range a.choices {
-			bytes += size(c.cells) * (total / len(a.choices))
+			bytes += c.cells.size() * (total / len(a.choices))
+			copied += len(c.cells) * (total / len(a.choices))
 		}
 	}
-	if total*len(p.Columns) > maxCells {
-		return fmt.Errorf("%w: these are %d rows with %d values each; a sweep has at most %d such values",
-			command.ErrTooLarge, total, len(p.Columns), maxCells)
-	}
-	if bytes > maxValueBytes {
+	switch {
+	case total*len(p.Columns) > maxCells:
+		return errTooManyCells(total, len(p.Columns))
+	case bytes > maxValueBytes:
 		return errValuesTooLarge
+	case len(e.axes) == 1: // the rows share the cells of the choices
+		copied = 0
+	}
+	if !e.take(total*rowMemory + copied) {
+		return e.stopped
 	}
 
 	p.Rows, e.places = make([]planRow, total), make([]string, total)
 	byName := make(map[string]int, total)
+	tags, parts := make([]string, len(e.axes)), make([]string, len(e.axes))
 	for i := range p.Rows {
-		var tags []string
 		step := total
-		for _, a := range e.axes {
+		for n, a := range e.axes {
 			step /= len(a.choices)
-			c := a.choices[i/step%len(a.choices)]
-			if tags = append(tags, c.tag); len(e.axes) == 1 {
-				p.Rows[i].Cells = c.cells
-			} else {
-				p.Rows[i].Cells = append(p.Rows[i].Cells, c.cells...)
-			}
-			e.places[i] += c.place
+			chosen := i / step % len(a.choices)
+			tags[n], parts[n] = a.tag(chosen), string(a.choices[chosen].cells)
+			e.places[i] += a.choices[chosen].place
 		}
+		p.Rows[i].Cells = cells(strings.Join(parts, ""))
 		name := rowName(tags)
+		if !e.take(len(name)) {
+			return e.stopped
+		}
 		if first, isTaken := byName[name]; isTaken {
 			e.add(e.places[i], "", e.sameNameProblem(p, first, i, name))
 		}
@@ -155,12 +155,17 @@ func (e *expansion) combine(p *plan) error {
 // maxCells limits the values of all rows, which are in memory together.
 const maxCells = 2_000_000
 
+func errTooManyCells(rows, columns int) error {
+	return fmt.Errorf("%w: these are %d rows with %d values each; a sweep has at most %d such values",
+		command.ErrTooLarge, rows, columns, maxCells)
+}
+
 func (e *expansion) sameNameProblem(p *plan, first, second int, name string) string {
 	if e.places[first] != e.places[second] {
 		return fmt.Sprintf("the row %q is in %s, too; remove one, or give them different names in a column %q",
 			name, e.places[first], rowColumn)
 	}
-	if slices.Equal(p.Rows[first].Cells, p.Rows[second].Cells) {
+	if p.Rows[first].Cells == p.Rows[second].Cells {
 		return fmt.Sprintf("the row %q comes twice, because a value does", name)
 	}
 	return fmt.Sprintf("two rows would have the name %q; use a table of rows with a column %q", name, rowColumn)

@@ -20,6 +20,8 @@ const (
 	maxQueued = 1000
 	// rowsAtOnce is how many rows of one sweep get their jobs before the other sweeps have their turn.
 	rowsAtOnce = 200
+	// largePlan is the size in bytes from which a plan takes a noticeable time to read.
+	largePlan = 4 << 20
 	// feedPause is the shortest time between two rounds.
 	feedPause = 5 * time.Millisecond
 	// retryPause is how long a sweep is left alone after an error.
@@ -122,7 +124,13 @@ func (f *feeder) step(ctx context.Context, r *state.Sweep) error {
 		return nil
 	}
 	_, room := f.roomOf(r.Owner)
-	if room = min(room, maxQueued-int64(r.Counts.GetQueued()), rowsAtOnce); room <= 0 {
+	room = min(room, maxQueued-int64(r.Counts.GetQueued()))
+	if isCached, _ := f.cache.has(r); isCached || r.Plan.GetSize() < largePlan {
+		room = min(room, rowsAtOnce)
+	} else if r.Counts.GetQueued() > maxQueued/2 { // reading a large plan again takes too long for a few rows
+		return nil
+	}
+	if room <= 0 {
 		return nil
 	}
 	versions := f.versionsOf(r)

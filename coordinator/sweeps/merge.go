@@ -1,6 +1,7 @@
 package sweeps
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -20,6 +22,7 @@ type merger struct {
 	generation  uint64                 // of next
 	hasOwnNames bool                   // the user has named the rows
 	values      *sameValues
+	meter       *meter.Meter
 
 	next    *plan
 	change  userapi.SweepChange
@@ -39,6 +42,9 @@ func (m *merger) merge(mayReplace bool) error {
 	m.next, next.Rows = &next, make([]planRow, 0, len(m.asked.Rows))
 	asked := make(map[string]int, len(m.asked.Rows))
 	if m.old != nil {
+		if err := m.meter.Take(m.old.Len() * rowMemory); err != nil {
+			return err
+		}
 		if err := m.alignColumns(); err != nil {
 			return err
 		}
@@ -46,8 +52,8 @@ func (m *merger) merge(mayReplace bool) error {
 		for i, r := range m.asked.Rows {
 			asked[r.Name] = i
 		}
-		if m.mergeOldRows(asked); m.values.err != nil {
-			return m.values.err
+		if err := m.mergeOldRows(asked); err != nil {
+			return err
 		}
 	}
 	for i, r := range m.asked.Rows {
@@ -111,6 +117,11 @@ func (m *merger) alignColumns() error {
 			m.next.Columns = append(m.next.Columns, name)
 		}
 	}
+	if !slices.Equal(old, m.next.Columns) { // the old rows get new cells, too
+		if err := m.meter.Take(int(min(m.old.Record.Plan.Size, maxValueBytes))); err != nil {
+			return err
+		}
+	}
 	for i := range m.asked.Rows {
 		m.asked.Rows[i].Cells = m.cellsOf(m.asked, &m.asked.Rows[i])
 	}
@@ -135,21 +146,21 @@ func otherColumns(old, asked []string) string {
 }
 
 // cellsOf returns the cells of a row of another plan in the columns of next.
-func (m *merger) cellsOf(p *plan, r *planRow) []item {
+func (m *merger) cellsOf(p *plan, r *planRow) cells {
 	if slices.Equal(p.Columns, m.next.Columns) {
 		return r.Cells
 	}
-	cells := make([]item, len(m.next.Columns))
+	row := make([]item, len(m.next.Columns))
 	for i, name := range m.next.Columns {
 		if items := p.given(r, name); len(items) > 0 {
-			cells[i] = items[0]
+			row[i] = items[0]
 		}
 	}
-	return cells
+	return pack(row...)
 }
 
 // mergeOldRows adds the rows that the sweep has, and removes them from asked.
-func (m *merger) mergeOldRows(asked map[string]int) {
+func (m *merger) mergeOldRows(asked map[string]int) error {
 	old, unnamed, unnamedReplaced := m.old.plan, 0, 0
 	isVersionSame := m.old.Definition.Version == m.definition.Version
 	isFixedSame := isVersionSame && slices.Equal(old.Columns, m.next.Columns) &&
@@ -158,7 +169,11 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		m.differ("it has version %s, not %s", m.old.Definition.Version, m.definition.Version)
 	}
 
+	shared := sharedChanges{}
 	for i := range old.Rows {
+		if err := cmp.Or(m.values.err, m.meter.Err()); err != nil {
+			return err
+		}
 		before, state := &old.Rows[i], m.old.Row(i)
 		r, origin := *before, -1
 		if n, isAsked := asked[r.Name]; isAsked {
@@ -170,7 +185,7 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		}
 
 		runsAgain := origin >= 0 && state.HasFailed()
-		isSame := isFixedSame && equalItems(before.Cells, r.Cells) ||
+		isSame := isFixedSame && before.Cells.equal(r.Cells) ||
 			isVersionSame && m.compare(before, &r, state.Job != "" && !runsAgain)
 		switch {
 		case !isSame:
@@ -186,6 +201,7 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		default:
 			m.keep(r, state, origin >= 0)
 		}
+		m.next.Rows[i].Changes = shared.of(r.Changes)
 	}
 	if unnamed > 0 {
 		m.note("the sweep has %s that this submit does not have; such rows stay in it", count(unnamed, "row"))
@@ -194,6 +210,7 @@ func (m *merger) mergeOldRows(asked map[string]int) {
 		m.note("the change also runs %s again that this submit does not have, and what depends on them",
 			count(unnamedReplaced, "row"))
 	}
+	return m.values.err
 }
 
 func (m *merger) keep(r planRow, state *Row, isAsked bool) {

@@ -50,30 +50,43 @@ func withHash(tag, whole string) string {
 	return tag + "~" + hex.EncodeToString(sum[:4])
 }
 
-// setTags names the choices after their values and files. typed returns a cell as the user gave it.
-func (a *axis) setTags(d *definition.Definition, typed func(row, column int) string) {
-	onlyResources := !slices.ContainsFunc(a.columns, func(name string) bool { return !isResource(name) })
-	parts := make([][]string, len(a.choices))
+// nameAfterValues prepares the tags of choices that the user has not named. typed returns a cell as the user gave it.
+func (e *expansion) nameAfterValues(a *axis, typed func(row, column int) string) {
+	a.fileTags = make([][]string, len(a.columns))
 	for column, name := range a.columns {
-		if isResource(name) && !onlyResources { // so that a row stays the same with more memory
+		if e.definition.Input(name) == nil {
 			continue
 		}
-		texts := make([]string, len(a.choices))
-		for row, c := range a.choices {
-			if texts[row] = c.cells[column].Text; d.Input(name) != nil {
-				texts[row] = typed(row, column)
-			}
+		texts, bytes := make([]string, len(a.choices)), 0
+		for row := range texts {
+			texts[row] = typed(row, column)
+			bytes += len(texts[row])
 		}
-		if d.Input(name) != nil {
-			texts = fileTags(texts)
+		passing := len(texts)*200 + bytes
+		if !e.take(passing + len(texts)*24 + bytes) {
+			return
 		}
-		for row, text := range texts {
-			parts[row] = append(parts[row], safeTag(text))
+		a.fileTags[column] = fileTags(texts)
+		e.meter.Release(passing)
+	}
+}
+
+// tag returns the part that a choice has in the name of a row.
+func (a *axis) tag(row int) string {
+	if a.fileTags == nil {
+		return a.choices[row].tag
+	}
+	onlyResources := !slices.ContainsFunc(a.columns, func(name string) bool { return !isResource(name) })
+	var parts []string
+	for column, it := range a.choices[row].cells.all() {
+		if a.fileTags[column] != nil {
+			it.Text = a.fileTags[column][row]
+		}
+		if onlyResources || !isResource(a.columns[column]) { // so that a row stays the same with more memory
+			parts = append(parts, safeTag(it.Text))
 		}
 	}
-	for row := range a.choices {
-		a.choices[row].tag = strings.Join(parts[row], "_")
-	}
+	return strings.Join(parts, "_")
 }
 
 // safeTag makes a text fit for the name of a folder. Texts that differ stay different, unless only in blanks and "_".

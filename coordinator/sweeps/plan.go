@@ -1,12 +1,8 @@
 package sweeps
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"iter"
 	"maps"
 	"slices"
@@ -17,6 +13,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/meter"
 	"consort/shared/setting"
 	"consort/shared/userapi"
 )
@@ -38,17 +35,17 @@ type plan struct {
 	Key      string                   `json:"key,omitempty"` // idempotency key of the request that made the plan
 	Change   userapi.SweepChange      `json:"change"`        // the counts in its answer
 	Columns  []string                 `json:"columns"`       // the names that vary
-	Rows     []planRow                `json:"rows"`
+	Rows     []planRow                `json:"rows,omitempty"`
 	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
 }
 
 type planRow struct {
 	Name  string `json:"name"`
-	Cells []item `json:"cells"` // one for each column
+	Cells cells  `json:"cells"` // one for each column
 	// Since is the generation of the plan from which the row's job must be. An older job is outdated.
 	Since uint64 `json:"since"`
 
-	// What retries have changed: parameters and resources, and settings.
+	// What retries have changed: parameters and resources, and settings. Rows share these maps.
 	Changes  map[string][]string `json:"changes,omitempty"`
 	Settings map[string][]string `json:"settings,omitempty"`
 }
@@ -78,10 +75,20 @@ func (a item) equal(b item) bool {
 	return a == b
 }
 
-// size returns about how many bytes some items need in a plan.
-func size(items []item) (bytes int) {
-	for _, it := range items {
-		bytes += len(it.Text) + len(it.URL) + len(it.Path) + len(it.SHA256) + len(it.Sweep) + len(it.Result) + 16
+// size returns about how many bytes an item needs in a plan.
+func (it item) size() int {
+	return len(it.Text) + len(it.URL) + len(it.Path) + len(it.SHA256) + len(it.Sweep) + len(it.Result) + 16
+}
+
+// size returns about how many bytes a row needs in a plan.
+func (r *planRow) size() int {
+	bytes := r.Cells.size()
+	for _, changes := range []map[string][]string{r.Changes, r.Settings} {
+		for _, texts := range changes {
+			for _, text := range texts {
+				bytes += item{Text: text}.size()
+			}
+		}
 	}
 	return bytes
 }
@@ -89,23 +96,24 @@ func size(items []item) (bytes int) {
 var errValuesTooLarge = fmt.Errorf("%w: the values of all rows have more than %d MiB; give what is the same in all "+
 	"rows as a fixed value", command.ErrTooLarge, maxValueBytes>>20)
 
-// checkSize refuses a plan before it is encoded, because rows that share a value in memory do not in JSON.
-func (p *plan) checkSize() error {
-	bytes := 0
+// checkSize refuses a plan before it is encoded, because rows that share a value in memory do not in JSON. It counts
+// the memory for the JSON of the largest row.
+func (p *plan) checkSize(counted *meter.Meter) error {
+	all, largest := 0, 0
 	for i := range p.Rows {
-		r := &p.Rows[i]
-		bytes += size(r.Cells)
-		for _, changes := range []map[string][]string{r.Changes, r.Settings} {
-			for _, texts := range changes {
-				bytes += size(textItems(texts))
-			}
-		}
-		if bytes > maxValueBytes {
+		bytes := p.Rows[i].size()
+		if all, largest = all+bytes, max(largest, bytes); all > maxValueBytes {
 			return errValuesTooLarge
 		}
 	}
-	return nil
+	for it := range p.items(nil) {
+		largest += it.size()
+	}
+	return counted.Take(jsonMemory * largest)
 }
+
+// jsonMemory is the memory for encoding one byte: it can become six, in a buffer that doubles and is copied.
+const jsonMemory = 18
 
 // secret is an encrypted file with the values of a parameter.
 type secret struct {
@@ -135,13 +143,13 @@ func itemTexts(items []item) (texts []string) {
 // given returns what a submit has given a row for a name.
 func (p *plan) given(r *planRow, name string) []item {
 	column := slices.Index(p.Columns, name)
-	switch {
-	case column < 0:
+	if column < 0 {
 		return p.Fixed[name]
-	case r.Cells[column] == item{}:
-		return nil
 	}
-	return r.Cells[column : column+1]
+	if it := r.Cells.at(column); it != (item{}) {
+		return []item{it}
+	}
+	return nil
 }
 
 // value returns what the job of a row gets for a name.
@@ -201,12 +209,15 @@ func (p *plan) upload(name string, it item) jobs.Upload {
 // items iterates over the fixed values, and over those of some rows.
 func (p *plan) items(rows []int) iter.Seq[item] {
 	return func(yield func(item) bool) {
-		lists := slices.Collect(maps.Values(p.Fixed))
-		for _, i := range rows {
-			lists = append(lists, p.Rows[i].Cells)
-		}
-		for _, list := range lists {
+		for _, list := range p.Fixed {
 			for _, it := range list {
+				if !yield(it) {
+					return
+				}
+			}
+		}
+		for _, i := range rows {
+			for _, it := range p.Rows[i].Cells.all() {
 				if !yield(it) {
 					return
 				}
@@ -239,7 +250,7 @@ func (p *plan) files(rows []int) map[content.File]string {
 func (p *plan) countSourceRows() map[string]int {
 	rows := map[string]int{}
 	for i := range p.Rows {
-		for _, it := range p.Rows[i].Cells {
+		for _, it := range p.Rows[i].Cells.all() {
 			if it.Sweep != "" {
 				rows[it.Sweep] = max(rows[it.Sweep], int(it.Row)+1)
 			}
@@ -249,34 +260,3 @@ func (p *plan) countSourceRows() map[string]int {
 }
 
 func isResource(name string) bool { return strings.HasPrefix(name, definition.ResourcePrefix) }
-
-func (s *Service) storePlan(ctx context.Context, p *plan) (*command.File, error) {
-	data, err := json.Marshal(p)
-	if err != nil {
-		return nil, fmt.Errorf("encode the plan of a sweep: %w", err)
-	}
-	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(data), maxPlanSize)
-	if err != nil {
-		return nil, fmt.Errorf("store the plan of a sweep: %w", err)
-	}
-	return &command.File{Sha256: stored.SHA256, Size: stored.Size}, nil
-}
-
-func (s *Service) readPlan(file *command.File) (*plan, error) {
-	f, err := s.cfg.Files.Open(file.Sha256)
-	if err != nil {
-		return nil, fmt.Errorf("open the plan of a sweep: %w", err)
-	}
-	defer f.Close()
-	p, data := new(plan), make([]byte, file.Size) // a decoder would grow its buffer several times
-	if _, err = io.ReadFull(f, data); err == nil {
-		err = json.Unmarshal(data, p)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the plan of a sweep: %w", err)
-	}
-	if p.Format != planFormat {
-		return nil, fmt.Errorf("the plan of a sweep has format %d, and this program knows only %d", p.Format, planFormat)
-	}
-	return p, nil
-}

@@ -12,6 +12,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/filelist"
 	"consort/shared/ids"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 	"consort/shared/usertext"
@@ -28,7 +29,9 @@ type reader struct {
 	folders    map[string]filelist.List
 	// resolveLink is jobs.Service.ResolveLink. Rows get their jobs later, when the caller's address is not known.
 	resolveLink func(*definition.Input, string) string
+	meter       *meter.Meter
 
+	stopped  error // a limit, after which nothing more is read
 	problems []definition.Problem
 	more     int // problems that did not fit
 }
@@ -47,9 +50,26 @@ func (r *reader) addProblem(p definition.Problem) {
 	}
 }
 
+// take counts memory. After a limit, it reports false.
+func (r *reader) take(bytes int) bool {
+	if r.stopped == nil {
+		r.stopped = r.meter.Take(bytes)
+	}
+	return r.stopped == nil
+}
+
+// stop ends the reading.
+func (r *reader) stop(why error) { r.stopped = cmp.Or(r.stopped, why) }
+
+// Estimates of memory in bytes, without texts.
+const (
+	rowMemory  = 300 // of a row, in the plans and the indexes of a change
+	itemMemory = 600 // of a fixed value or a file, in all its forms
+)
+
 func (r *reader) err() error {
-	if len(r.problems) == 0 {
-		return nil
+	if r.stopped != nil || len(r.problems) == 0 {
+		return r.stopped
 	}
 	problems := r.problems
 	if r.more > 0 {
@@ -60,7 +80,7 @@ func (r *reader) err() error {
 
 // name returns the declared name of a parameter, input or resource, or "" after a problem.
 func (r *reader) name(place, typed string) string {
-	d, name := r.definition, usertext.Trim(typed)
+	d, name := r.definition, usertext.Trim(command.Clip(typed, jobs.MaxParameterSize))
 	if p := d.Parameter(name); p != nil {
 		return p.Name
 	}
@@ -71,6 +91,10 @@ func (r *reader) name(place, typed string) string {
 		return kind.Field()
 	}
 
+	if len(r.problems) == maxProblems { // the message can be long
+		r.more++
+		return ""
+	}
 	var known []string
 	for _, p := range d.Parameters {
 		known = append(known, p.Name)
@@ -103,6 +127,9 @@ func (r *reader) cell(place, name, text string) item {
 
 // items reads the values of a parameter, input or resource, and returns them in their standard spelling.
 func (r *reader) items(place, name string, texts []string) (items []item) {
+	if !r.admit(place, name, texts) {
+		return nil
+	}
 	if in := r.definition.Input(name); in != nil {
 		for _, text := range texts {
 			if text != "" {
@@ -112,19 +139,17 @@ func (r *reader) items(place, name string, texts []string) (items []item) {
 		return items
 	}
 
-	given := map[string][]string{name: texts}
 	var problems []definition.Problem
 	if kind := resourceKind(name); kind != nil {
 		var asked definition.Resources
+		given := map[string][]string{name: texts}
 		asked, problems = r.definition.Resources(given)
 		texts = []string{kind.Text(asked)}
 		if len(problems) > 0 && !isSize(name) { // it can depend on another resource; the check of the row decides
 			texts, problems = given[name], nil
 		}
 	} else {
-		var values definition.Values
-		values, problems = r.definition.Check(given, false)
-		texts, _ = values.Get(name)
+		texts, problems = r.definition.CheckOne(r.definition.Parameter(name), texts)
 	}
 	for _, p := range problems {
 		if p.Name == name {
@@ -133,6 +158,21 @@ func (r *reader) items(place, name string, texts []string) (items []item) {
 		r.addProblem(p)
 	}
 	return textItems(texts)
+}
+
+// admit reports whether texts are small enough to be read.
+func (r *reader) admit(place, name string, texts []string) bool {
+	bytes := 0
+	for _, text := range texts {
+		if bytes += len(text); len(text) > jobs.MaxParameterSize {
+			r.stop(fmt.Errorf("%w: %s has a value of %d bytes; at most %d are allowed",
+				command.ErrTooLarge, cmp.Or(place, name), len(text), jobs.MaxParameterSize))
+		}
+	}
+	if len(texts) > 1 { // the callers count the cells of rows
+		return r.take(3*bytes + len(texts)*itemMemory)
+	}
+	return r.stopped == nil
 }
 
 func (r *reader) input(place, text string) item {
@@ -146,6 +186,9 @@ func (r *reader) input(place, text string) item {
 		return it
 	}
 
+	if !r.take(itemMemory) {
+		return item{}
+	}
 	f, isKnown := r.files[key]
 	it := item{Text: path.Base(key), SHA256: f.SHA256, Size: f.Size, ContentType: command.Clip(f.ContentType, 255)}
 	var err error
@@ -177,6 +220,9 @@ func checkFile(f userapi.SweepFile) error {
 func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item, error) {
 	entries := []filelist.Entry{{Path: name + "/"}}
 	for below, f := range members {
+		if !r.take(itemMemory + 4*(len(name)+len(below))) { // the JSON of the plan has the path, too
+			return item{}, r.stopped
+		}
 		e := filelist.Entry{Path: name + "/" + below}
 		if !filelist.IsFolder(below) {
 			if err := checkFile(f); err != nil {

@@ -2,6 +2,7 @@ package sweeps
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,16 +17,17 @@ func (m *merger) keepNames() {
 		return
 	}
 	old := m.old.plan
-	names := make(map[string]string, len(old.Rows))
+	names := make(map[[sha256.Size]byte]string, len(old.Rows))
+	keyOf := func(c cells) [sha256.Size]byte { return sha256.Sum256([]byte(m.identity(c))) }
 	for i := range old.Rows {
-		names[m.identity(m.cellsOf(old, &old.Rows[i]))] = old.Rows[i].Name
+		names[keyOf(m.cellsOf(old, &old.Rows[i]))] = old.Rows[i].Name
 	}
 
 	var others []*planRow
 	isTaken := map[string]bool{}
 	for i := range m.asked.Rows {
 		r := &m.asked.Rows[i]
-		if name := names[m.identity(r.Cells)]; name != "" && !isTaken[name] {
+		if name := names[keyOf(r.Cells)]; name != "" && !isTaken[name] {
 			r.Name, isTaken[name] = name, true
 		} else {
 			others = append(others, r)
@@ -39,9 +41,9 @@ func (m *merger) keepNames() {
 }
 
 // identity returns what the user has typed for a row, without resources.
-func (m *merger) identity(cells []item) string {
+func (m *merger) identity(row cells) string {
 	var parts []string
-	for i, it := range cells {
+	for i, it := range row.all() {
 		if !isResource(m.next.Columns[i]) {
 			parts = append(parts, fmt.Sprintf("%q", cmp.Or(it.Path, it.URL, it.Text)))
 		}

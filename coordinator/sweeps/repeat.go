@@ -3,6 +3,7 @@ package sweeps
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func (s *Sheet) Repeat() userapi.SubmitSweep {
 
 	var own []int // the columns that do not come from other sweeps
 	for column, name := range s.plan.Columns {
-		if it := s.plan.Rows[0].Cells[column]; it.Sweep != "" {
+		if it := s.plan.Rows[0].Cells.at(column); it.Sweep != "" {
 			r.Each = append(r.Each, userapi.Each{Name: name, Text: "sweep:" + it.Sweep + "/" + it.Result})
 		} else {
 			own = append(own, column)
@@ -50,26 +51,26 @@ func (s *Sheet) Repeat() userapi.SubmitSweep {
 // hasOwnNames reports whether the rows have names that do not come from their only value.
 func (s *Sheet) hasOwnNames() bool {
 	first := s.plan.Rows[0]
-	return len(first.Cells) == 1 && !strings.Contains(first.Cells[0].Text, first.Name)
+	return len(s.plan.Columns) == 1 && !strings.Contains(first.Cells.at(0).Text, first.Name)
 }
 
 // ownTable returns the different lines that some columns have, and adds their files to files.
 func (s *Sheet) ownTable(columns []int, files map[string]userapi.SweepFile) *userapi.RowsTable {
-	table, seen := new(userapi.RowsTable), map[string]bool{}
+	table, seen := new(userapi.RowsTable), map[[sha256.Size]byte]bool{}
 	for _, column := range columns {
 		table.Columns = append(table.Columns, s.plan.Columns[column])
 	}
 	for _, row := range s.plan.Rows {
 		var cells []string
 		for _, column := range columns {
-			it := row.Cells[column]
+			it := row.Cells.at(column)
 			if it.SHA256 != "" {
 				key := it.SHA256 + "/" + it.Text
 				it.Text, files[key] = "@"+key, s.plan.fileView(it)
 			}
 			cells = append(cells, cmp.Or(it.URL, it.Text))
 		}
-		if line := fmt.Sprintf("%q", cells); !seen[line] || len(columns) == len(row.Cells) {
+		if line := sha256.Sum256(fmt.Appendf(nil, "%q", cells)); !seen[line] || len(columns) == len(s.plan.Columns) {
 			seen[line], table.Rows = true, append(table.Rows, userapi.TableLine{Cells: cells})
 		}
 	}

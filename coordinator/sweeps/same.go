@@ -17,6 +17,9 @@ type sameValues struct {
 	err     error             // the first that ask has returned
 }
 
+// maxKnown limits the answers that are kept. Each needs about 700 bytes.
+const maxKnown = 10_000
+
 // question is a key of sameValues.known.
 type question struct {
 	name        string
@@ -64,6 +67,9 @@ func (v *sameValues) same(p *plan, name string, before, now []item) bool {
 		return false
 	}
 
+	if len(v.known) >= maxKnown {
+		clear(v.known)
+	}
 	request := func(items []item) jobs.Request {
 		// Late: a result that may be replaced is compared by its job, because the row follows that job.
 		r := jobs.Request{Parameters: map[string][]string{}, Late: true, UploadsByHash: true}

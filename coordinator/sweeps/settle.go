@@ -137,7 +137,7 @@ func (o *outline) isOutdated(i int, sources map[string]*outline) bool {
 	}
 
 	from := stored.From
-	for _, it := range r.Cells {
+	for _, it := range r.Cells.all() {
 		if it.Sweep == "" || len(from) == 0 {
 			continue
 		}

@@ -80,9 +80,9 @@ func (st *starter) hasInputs(r *planRow) bool {
 	if len(st.sources) == 0 {
 		return true
 	}
-	for i := range r.Cells {
-		source := st.sources[r.Cells[i].Sweep]
-		if source != nil && !uws.Phase(source.current(int(r.Cells[i].Row)).GetPhase()).Final() {
+	for _, it := range r.Cells.all() {
+		source := st.sources[it.Sweep]
+		if source != nil && !uws.Phase(source.current(int(it.Row)).GetPhase()).Final() {
 			return false
 		}
 	}
@@ -142,7 +142,7 @@ func label(sweep, row string) string {
 
 // addSources adds the results of other rows to a request. If one did not complete, it returns why the job fails.
 func (st *starter) addSources(r *planRow, request *jobs.Request, row *command.RowOfSweep) (failure, failedBy string) {
-	for column, it := range r.Cells {
+	for column, it := range r.Cells.all() {
 		if it.Sweep == "" {
 			continue
 		}

@@ -18,6 +18,7 @@ import (
 	"consort/shared/definition"
 	"consort/shared/failpoint"
 	"consort/shared/ids"
+	"consort/shared/meter"
 	"consort/shared/retry"
 	"consort/shared/setting"
 	"consort/shared/sweep"
@@ -97,6 +98,8 @@ func whileChanged[T any](ctx context.Context, try func() (T, error)) (result T, 
 }
 
 func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.SubmitSweep) (*userapi.SweepChange, error) {
+	counted := meter.From(ctx)
+	defer counted.Scope()()
 	old, err := s.Open(ctx, p, r.Name)
 	if err != nil && !errors.Is(err, command.ErrNotFound) {
 		return nil, err
@@ -105,16 +108,18 @@ func (s *Service) submit(ctx context.Context, p auth.Principal, r *userapi.Submi
 	if err != nil {
 		return nil, err
 	}
-	e := &expansion{reader: reader{definition: published.Definition, files: r.Files}, service: s, caller: p}
+	e := &expansion{service: s, caller: p}
+	e.reader = reader{definition: published.Definition, files: r.Files, meter: counted}
 	e.resolveLink = func(in *definition.Input, text string) string { return s.cfg.Jobs.ResolveLink(ctx, p, in, text) }
 	asked, err := e.expand(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 
-	m := &merger{old: old, asked: asked, definition: published.Definition, generation: 1}
+	m := &merger{old: old, asked: asked, definition: published.Definition, generation: 1, meter: counted}
 	m.values = s.newSameValues(ctx, p, published.Definition)
 	m.hasOwnNames = slices.ContainsFunc(e.axes, func(a *axis) bool { return a.isNamed })
+	e.axes = nil // they can be large
 	if old != nil {
 		m.generation = old.Record.Generation + 1
 	}
@@ -248,7 +253,7 @@ func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change 
 		return err
 	}
 
-	e := s.cache.entry(id, len(n.plan.Rows))
+	e := s.cache.entry(id, memoryOf(body.Plan, len(n.plan.Rows), 0))
 	e.mu.Lock()
 	e.next, e.nextSHA256 = n.plan, body.Plan.Sha256
 	e.mu.Unlock()

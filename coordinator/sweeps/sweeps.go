@@ -1,6 +1,6 @@
 // Package sweeps runs many jobs of one definition as one piece of work. It knows nothing of HTTP.
 //
-//	plan.go            all values and rows of a sweep; one stored file
+//	plan.go            all values and rows of a sweep; planfile.go stores it
 //	submit.go, …       a request becomes a plan: axes.go reads what varies, expand.go makes the rows from that, and
 //	                   merge.go compares them with the stored ones
 //	outline.go         the plan, and the job and phase of each row, in memory
@@ -94,7 +94,7 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, name string) (*She
 	if err != nil {
 		return nil, err
 	}
-	return s.sheet(r.Id)
+	return s.openSheet(ctx, r)
 }
 
 // Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait. With the version

@@ -72,16 +72,25 @@ var standardFields = []string{"VERSION", "LANG", "FORMAT", "MAXREC", "QUERY_TIME
 // given, unless the parameter is text that may be empty: web forms send empty fields too. Only with requireAll, a
 // missing required parameter is a problem.
 func (d *Definition) Check(given map[string][]string, requireAll bool) (Values, []Problem) {
-	return d.checkValues(given, requireAll, func(p *Parameter, s string) (string, error) {
-		v, err := p.check(d.Format, s)
-		if p.Verbatim {
-			return v, err
-		}
-		if i := slices.IndexFunc(p.Default, func(usual string) bool { return err == nil && p.same(usual, v) }); i >= 0 {
-			return p.Default[i], nil // an old definition has another spelling
-		}
+	return d.checkValues(given, requireAll, d.checkTyped)
+}
+
+// CheckOne returns the stored form of the values of one parameter, or its default. It takes no time for the other
+// parameters, so Check can still find problems.
+func (d *Definition) CheckOne(p *Parameter, given []string) ([]string, []Problem) {
+	v, problems := p.effective(slices.Clone(given), d.checkTyped)
+	return v.Values, problems
+}
+
+func (d *Definition) checkTyped(p *Parameter, s string) (string, error) {
+	v, err := p.check(d.Format, s)
+	if p.Verbatim {
 		return v, err
-	})
+	}
+	if i := slices.IndexFunc(p.Default, func(usual string) bool { return err == nil && p.same(usual, v) }); i >= 0 {
+		return p.Default[i], nil // an old definition has another spelling
+	}
+	return v, err
 }
 
 // CheckStored is Check for a site, which does not trust the coordinators to enforce types, limits, options and

@@ -199,7 +199,7 @@ func (s *sweepFiles) readRows(d *definition.Definition, path string) (*userapi.R
 		return nil, err
 	}
 	defer file.Close()
-	table, notes, err := sweep.ReadRows(io.NewSectionReader(file, 0, size))
+	table, notes, err := sweep.ReadRows(context.Background(), io.NewSectionReader(file, 0, size))
 	if err != nil {
 		return nil, err
 	}

@@ -18,13 +18,15 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
 	"consort/coordinator/sweeps/export"
+	"consort/shared/sweep"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
 const (
-	maxSweepBody = 64 << 20 // bytes of a request with rows or files
+	maxSweepBody = sweep.MaxTableBytes // bytes of a request with rows or files
 	maxRowsLimit = 1000
+	maxRowsBytes = 8 << 20 // of the cells and results on a page, after which it ends
 )
 
 func (h *Handlers) sweepRoutes() []*route.Route {
@@ -234,11 +236,12 @@ func (h *Handlers) listRows(c *fiber.Ctx) error {
 
 	slices.Sort(rows) // for the cursor
 	list, columns := userapi.SweepRows{Rows: []userapi.SweepRow{}}, sheet.Columns()
+	bytes := 0
 	for _, i := range rows {
 		if int64(i) < from {
 			continue
 		}
-		if len(list.Rows) == limit {
+		if len(list.Rows) == limit || bytes > maxRowsBytes {
 			list.Next = strconv.Itoa(i)
 			break
 		}
@@ -248,8 +251,26 @@ func (h *Handlers) listRows(c *fiber.Ctx) error {
 			view.Results = append(view.Results, resultView(c, j, o))
 		}
 		list.Rows = append(list.Rows, view)
+		more := sizeOfRow(&view)
+		const jsonMemory = 8 // for each byte, with some escapes
+		if err := request.Meter(c).Take(jsonMemory * more); err != nil {
+			return err
+		}
+		bytes += more
 	}
 	return c.JSON(list)
+}
+
+// sizeOfRow returns about how many bytes the JSON of a row has.
+func sizeOfRow(row *userapi.SweepRow) int {
+	const fieldBytes, resultBytes = 6, 300
+	bytes := len(row.Reason) + resultBytes*len(row.Results)
+	for _, cells := range []map[string]string{row.Cells, row.Values} {
+		for name, cell := range cells {
+			bytes += len(name) + len(cell) + fieldBytes
+		}
+	}
+	return bytes
 }
 
 func (h *Handlers) findMissingFiles(c *fiber.Ctx, p auth.Principal, name string) error {

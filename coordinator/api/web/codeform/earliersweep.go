@@ -11,8 +11,10 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/content"
 	"consort/coordinator/jobs"
+	"consort/coordinator/sweeps"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/meter"
 	"consort/shared/setting"
 	"consort/shared/userapi"
 )
@@ -30,6 +32,9 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	}
 	if sheet.Record.Owner != f.user.Owner() { // the form would give away its files, and the keys in its URLs
 		return []definition.Problem{{Why: "only the owner of a sweep can run it again"}}, nil
+	}
+	if err := meter.From(f.ctx).Take(min(2*sweeps.Memory(sheet.Record), meter.MaxMemory*3/4)); err != nil {
+		return nil, err
 	}
 	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: sheet.Repeat()}
 	if len(e.Files) > maxFiles {
@@ -130,7 +135,9 @@ func (e *earlierSweep) addTable() {
 			}
 			added[name+cell], line.Cells[i] = true, path.Base(cell)
 		}
-		_ = w.Write(line.Cells)
+		if text.Len() < maxText {
+			_ = w.Write(line.Cells)
+		}
 	}
 	w.Flush()
 

@@ -61,7 +61,7 @@ func (f *codeForm) readTable(a *answers, form *request.Form) {
 	}
 
 	var err error
-	if t.rows, t.notes, err = sweep.ReadRows(source); err != nil {
+	if t.rows, t.notes, err = sweep.ReadRows(f.ctx, source); err != nil {
 		a.problems = append(a.problems, definition.Problem{Name: tableField, Why: err.Error()})
 	}
 }

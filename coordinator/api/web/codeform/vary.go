@@ -2,6 +2,7 @@ package codeform
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,18 +98,24 @@ func (v *varying) problem() string {
 func (v *varying) summary(p *definition.Parameter) string {
 	const shown = 6
 	each := v.each(p.Name)
-	values := each.Values
-	if each.Text != "" {
-		values, _ = sweep.Expand(each.Text, true) // the count reports what is wrong
+	count, at := len(each.Values), func(i int) string { return each.Values[i] }
+	if each.Text != "" { // the tally reports what is wrong, and counts the memory
+		if list, err := sweep.ParseList(context.Background(), each.Text, true); err == nil {
+			count, at = list.Len(), list.At
+		}
 	}
-	if !v.On || v.problem() != "" || len(values) == 0 {
+	if !v.On || v.problem() != "" || count == 0 {
 		return ""
 	}
-	text := strings.Join(values[:min(len(values), shown)], ", ")
-	if len(values) > shown {
-		text = strings.Join(values[:shown/2], ", ") + " … " + last(values)
+	var first []string
+	for i := range min(count, shown) {
+		first = append(first, at(i))
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s: %s %s", page.Count(len(values), "value"), clip(text, 200), p.Unit))
+	text := strings.Join(first, ", ")
+	if count > shown {
+		text = strings.Join(first[:shown/2], ", ") + " … " + at(count-1)
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s: %s %s", page.Count(count, "value"), clip(text, 200), p.Unit))
 }
 
 // sweepsToChoose is of how many sweeps an input offers the results.

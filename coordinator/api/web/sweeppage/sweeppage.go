@@ -151,14 +151,16 @@ func (h *Handlers) getSweepLive(c *fiber.Ctx) error {
 	v.options.Del("have")
 	key := "sweep " + id + " " + v.options.Encode()
 	v.options.Del("rows")
+	v.Sheet = nil // an open page must not keep a sweep in memory
 
 	return h.Feeds.Stream(c, live.Source{
 		Key: key, Topics: []watch.Topic{watch.Job(id)},
 		Parts: func(ctx context.Context) (_ []live.Part, err error) {
-			if v.Sheet, err = h.Sweeps.Open(ctx, v.user, id); err != nil {
+			now := *v
+			if now.Sheet, err = h.Sweeps.Open(ctx, v.user, id); err != nil {
 				return nil, err
 			}
-			return v.parts(ctx, rows)
+			return now.parts(ctx, rows)
 		},
 	}, have)
 }
