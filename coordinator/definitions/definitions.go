@@ -96,7 +96,7 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	if err := s.checkLevel(ctx, c, d); err != nil {
 		return err
 	}
-	if err := checkSchemas(bundle); err != nil {
+	if err := checkSchemas(ctx, bundle); err != nil {
 		return err
 	}
 	for _, f := range bundle.Files {

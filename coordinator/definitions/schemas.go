@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -10,7 +11,9 @@ import (
 )
 
 // Schema returns the schema of an input that has one. d must be a published definition.
-func (s *Service) Schema(d *definition.Definition, in *definition.Input) (*inputschema.Schema, error) {
+func (s *Service) Schema(
+	ctx context.Context, d *definition.Definition, in *definition.Input,
+) (*inputschema.Schema, error) {
 	ref := d.Name + "@" + d.Version
 	if known, ok := s.schemas.Load(in); ok {
 		return known.(*inputschema.Schema), nil
@@ -19,7 +22,7 @@ func (s *Service) Schema(d *definition.Definition, in *definition.Input) (*input
 	if err != nil {
 		return nil, err
 	}
-	compiled, err := inputschema.Compile(in, s.Files(published.Record))
+	compiled, err := inputschema.Compile(ctx, in, s.Files(published.Record))
 	if err != nil {
 		return nil, fmt.Errorf("read the schema of %s of %s: %w", in.Name, ref, err)
 	}
@@ -28,8 +31,8 @@ func (s *Service) Schema(d *definition.Definition, in *definition.Input) (*input
 }
 
 // checkSchemas refuses a definition with a wrong schema, or with an example that does not fit its schema.
-func checkSchemas(bundle *definition.Bundle) error {
-	err := inputschema.CheckBundle(bundle)
+func checkSchemas(ctx context.Context, bundle *definition.Bundle) error {
+	err := inputschema.CheckBundle(ctx, bundle)
 	if _, isWrong := errors.AsType[config.Errors](err); isWrong {
 		return fmt.Errorf("%w: %s %s: %w", ErrRefused, bundle.Definition.Name, bundle.Definition.Version, err)
 	}

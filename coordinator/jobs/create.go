@@ -318,7 +318,7 @@ func (s *Service) check(
 		if err != nil {
 			return nil, err
 		}
-		mistakes, doubts, err := s.checkSchema(p, d, d.Input(in.Name), files, r.UploadsByHash)
+		mistakes, doubts, err := s.checkSchema(ctx, p, d, d.Input(in.Name), files, r.UploadsByHash)
 		if err != nil {
 			return nil, err
 		}

@@ -202,7 +202,7 @@ func (s *Service) resolveInputs(
 		if err := checkFiles(d, d.Input(name), files); err != nil {
 			return nil, nil, err
 		}
-		mistakes, _, err := s.checkSchema(f.owner, d, d.Input(name), files, false)
+		mistakes, _, err := s.checkSchema(ctx, f.owner, d, d.Input(name), files, false)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -15,7 +16,8 @@ import (
 // checkSchema returns the mistakes in the files of an input, and a doubt for each file that it cannot check.
 // uploadsByHash is Request.UploadsByHash.
 func (s *Service) checkSchema(
-	p auth.Principal, d *definition.Definition, declared *definition.Input, files []*command.Input, uploadsByHash bool,
+	ctx context.Context, p auth.Principal, d *definition.Definition, declared *definition.Input, files []*command.Input,
+	uploadsByHash bool,
 ) (problems, doubts []definition.Problem, err error) {
 	if declared.Schema == "" {
 		return nil, nil, nil
@@ -41,7 +43,7 @@ func (s *Service) checkSchema(
 			continue
 		}
 
-		mistakes, err := s.mistakesOf(d, declared, f.Sha256)
+		mistakes, err := s.mistakesOf(ctx, d, declared, f.Sha256)
 		switch {
 		case content.IsUnreadable(err) && isUpload: // a form counts jobs before it sends their files
 		case content.IsUnreadable(err):
@@ -79,7 +81,7 @@ type checkedFile struct {
 const maxCheckedFiles = 1000
 
 func (s *Service) mistakesOf(
-	d *definition.Definition, in *definition.Input, sha256 string,
+	ctx context.Context, d *definition.Definition, in *definition.Input, sha256 string,
 ) ([]inputschema.Mistake, error) {
 	c, key := &s.checkedFiles, checkedFile{in, sha256}
 	c.mu.Lock()
@@ -94,11 +96,11 @@ func (s *Service) mistakesOf(
 		return nil, fmt.Errorf("open input %s: %w", in.Name, err)
 	}
 	defer file.Close()
-	schema, err := s.cfg.Definitions.Schema(d, in)
+	schema, err := s.cfg.Definitions.Schema(ctx, d, in)
 	if err != nil {
 		return nil, err
 	}
-	if mistakes, err = schema.CheckFrom(file); err != nil {
+	if mistakes, err = schema.CheckFrom(ctx, file); err != nil {
 		return nil, fmt.Errorf("read input %s: %w", in.Name, err)
 	}
 

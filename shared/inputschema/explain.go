@@ -14,63 +14,73 @@ import (
 	"golang.org/x/text/message"
 )
 
-// maxMistakes is how many mistakes of a file are named.
-const maxMistakes = 10
+const (
+	maxMistakes = 10   // of a file that are named
+	maxFindings = 1000 // that are counted
+)
 
-// finding is a mistake at a path of keys and indexes.
+// finding is a mistake with the number of keys and indexes that lead to it.
 type finding struct {
-	path []string
-	why  string
+	Mistake
+	depth int
 }
 
 // explain returns the causes of an error. The library gives a tree with all alternatives that it has tried.
-func explain(e *jsonschema.ValidationError) (found []finding) {
+func (c *check) explain(e *jsonschema.ValidationError) (found []finding) {
+	add := func(more ...finding) {
+		c.count(1 + len(more)/16)
+		if found = append(found, more...); len(found) > 2*maxFindings {
+			found = condense(found)
+		}
+	}
 	switch k := e.ErrorKind.(type) {
+	case *explained:
+		add(k.findings...)
+		return found
 	case *kind.AdditionalProperties:
 		for _, key := range k.Properties {
-			found = append(found, finding{append(slices.Clone(e.InstanceLocation), key), "unknown key"})
+			add(c.document.locate(append(slices.Clone(e.InstanceLocation), key), "unknown key"))
 		}
 		return found
 	case *kind.AnyOf, *kind.OneOf:
 		if len(e.Causes) > 0 {
-			return closestAlternative(e)
+			return c.closestAlternative(e)
 		}
 	case *kind.Contains, *kind.MinContains, *kind.PropertyNames: // their causes are no mistakes of the values
-		return []finding{{e.InstanceLocation, describe(k)}}
+		return []finding{c.document.locate(e.InstanceLocation, describe(k))}
 	}
 
 	for _, cause := range e.Causes {
-		found = append(found, explain(cause)...)
+		add(c.explain(cause)...)
 	}
 	if found == nil {
-		found = []finding{{e.InstanceLocation, describe(e.ErrorKind)}}
+		add(c.document.locate(e.InstanceLocation, describe(e.ErrorKind)))
 	}
 	return found
 }
 
 // closestAlternative returns the mistakes of the alternative that fits the most levels of a value. If the value itself
 // fits none, it names what each of them wants.
-func closestAlternative(e *jsonschema.ValidationError) (best []finding) {
-	depth := func(found []finding) int {
-		return len(slices.MinFunc(found, func(a, b finding) int { return len(a.path) - len(b.path) }).path)
-	}
+func (c *check) closestAlternative(e *jsonschema.ValidationError) (best []finding) {
 	var wanted []string
+	bestDepth := -1
 	for _, cause := range e.Causes {
-		found := explain(cause)
-		if best == nil || cmp.Or(depth(found)-depth(best), len(best)-len(found)) > 0 {
-			best = found
+		found := c.explain(cause)
+		first := slices.MinFunc(found, func(a, b finding) int { return a.depth - b.depth })
+		if cmp.Or(first.depth-bestDepth, len(best)-len(found)) > 0 {
+			best, bestDepth = found, first.depth
 		}
 		for _, f := range found {
-			if len(f.path) == len(e.InstanceLocation) && !slices.Contains(wanted, f.why) {
-				wanted = append(wanted, f.why)
+			if f.depth == len(e.InstanceLocation) && len(wanted) < 50 && !slices.Contains(wanted, f.Why) {
+				wanted = append(wanted, f.Why)
 				break
 			}
 		}
 	}
-	if depth(best) > len(e.InstanceLocation) {
+	if bestDepth > len(e.InstanceLocation) {
 		return best
 	}
-	return []finding{{e.InstanceLocation, clip(strings.Join(wanted, "; or "), 300)}}
+	return []finding{c.document.locate(e.InstanceLocation, clip(strings.Join(wanted, "; or "), 300))}
 }
 
 var printer = message.NewPrinter(language.English)
@@ -101,29 +111,45 @@ func describe(k jsonschema.ErrorKind) string {
 }
 
 // locate returns a finding with its line.
-func (d *document) locate(f finding) Mistake {
+func (d *document) locate(path []string, why string) finding {
+	const maxKey = 200
 	at, key := d.place, ""
-	for _, step := range f.path {
-		if at.isList {
+	for _, step := range path {
+		switch {
+		case len(key) > maxKey+1:
+		case at.isList:
 			key += "[" + step + "]"
-		} else {
-			key += "." + step
+		default:
+			key += "." + step[:min(len(step), maxKey+1)]
 		}
 		at = cmp.Or(at.children[step], at)
 	}
-	return Mistake{at.line, clip(strings.TrimPrefix(key, "."), 200), f.why}
+	return finding{Mistake{at.line, clip(strings.TrimPrefix(key, "."), maxKey), why}, len(path)}
 }
 
-// firstOf sorts mistakes by their lines, and counts those after the first few.
-func firstOf(all []Mistake) []Mistake {
-	slices.SortFunc(all, func(a, b Mistake) int {
+// condense returns the first different findings, in the order of their lines.
+func condense(all []finding) []finding {
+	slices.SortFunc(all, func(a, b finding) int {
 		return cmp.Or(a.Line-b.Line, strings.Compare(a.Key, b.Key), strings.Compare(a.Why, b.Why))
 	})
-	if all = slices.Compact(all); len(all) > maxMistakes+1 {
-		more := Mistake{Line: all[maxMistakes].Line, Why: strconv.Itoa(len(all)-maxMistakes) + " more mistakes begin here"}
-		return append(all[:maxMistakes:maxMistakes], more)
+	all = slices.Compact(all)
+	return slices.Clone(all[:min(len(all), maxFindings)])
+}
+
+// firstOf returns the first few mistakes, and counts the others.
+func firstOf(all []finding) (first []Mistake) {
+	all = condense(all)
+	for i, f := range all {
+		if i == maxMistakes && len(all) > maxMistakes+1 {
+			more := strconv.Itoa(len(all) - maxMistakes)
+			if len(all) == maxFindings {
+				more = "at least " + more
+			}
+			return append(first, Mistake{Line: f.Line, Why: more + " more mistakes begin here"})
+		}
+		first = append(first, f.Mistake)
 	}
-	return all
+	return first
 }
 
 // clip shortens a text to a number of bytes.

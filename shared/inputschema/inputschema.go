@@ -3,10 +3,13 @@
 package inputschema
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync"
 
@@ -14,16 +17,19 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/meter"
 )
 
 const (
 	// MaxSize is the size in bytes of the largest schema, and of the largest file that is checked.
 	MaxSize = 1 << 20
 
-	maxValues = 200_000   // of a file, with each use of an alias
-	maxText   = 8 << 20   // bytes of its keys and values, likewise
-	maxSteps  = 1_000_000 // comparisons of a value with a part of the schema; alternatives can multiply them
+	maxValues = 200_000 // of a file, with each use of an alias
+	maxText   = 8 << 20 // bytes of its keys and values, likewise
 	maxDepth  = 100
+
+	// maxParts limits the objects and booleans of a new schema. The library needs time by the square of their number.
+	maxParts = 20_000
 )
 
 // base is the address under which schemas find each other.
@@ -53,37 +59,75 @@ type Schema struct {
 	isJSON   bool
 	compiled *jsonschema.Schema
 
-	mu    sync.Mutex // one check at a time, because they share steps
-	steps stepCounter
+	isDynamic     bool // what a reference means depends on the way to it, so results cannot be remembered
+	tracksMembers bool // the library notes which members of a value were looked at
+
+	mu    sync.Mutex // one check at a time
+	check check
 }
 
-// Compile reads the schema of an input. files are those of the definition, which are all that "$ref" can name.
-func Compile(in *definition.Input, files map[string]definition.File) (*Schema, error) {
-	s, loader := &Schema{isJSON: in.IsJSON()}, &fileLoader{files: files}
+// countParts is the vocabulary by which the library tells each part of a schema that it compiles.
+const countParts = "urn:consort:parts"
+
+// Compile reads the schema of an input. files are those of the definition, which are all that "$ref" can name. Its
+// errors are a *config.Error, or those of the files and of the meter.
+func Compile(ctx context.Context, in *definition.Input, files map[string]definition.File) (*Schema, error) {
+	return compile(ctx, in, files, math.MaxInt) // it is published
+}
+
+func compile(
+	ctx context.Context, in *definition.Input, files map[string]definition.File, mostParts int,
+) (_ *Schema, err error) {
+	hold := meter.NewHold(ctx)
+	defer hold.Release()
+	s, loader := &Schema{isJSON: in.IsJSON(), check: check{hold: hold}}, &fileLoader{files: files, hold: hold, partsLeft: mostParts}
+	defer catch(&err)
+
+	var parts []*jsonschema.Schema
 	c := jsonschema.NewCompiler()
 	c.UseLoader(loader)
+	c.UseRegexpEngine(s.compilePattern)
 	c.AssertVocabs()
 	c.RegisterVocabulary(&jsonschema.Vocabulary{
-		URL:     "urn:consort:steps",
-		Compile: func(*jsonschema.CompilerContext, map[string]any) (jsonschema.SchemaExt, error) { return &s.steps, nil },
+		URL: countParts,
+		Compile: func(part *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
+			parts = append(parts, part.Enqueue(nil))
+			return nil, hold.Add(2 << 10)
+		},
 	})
 
-	var err error
 	s.compiled, err = c.Compile(base + (&url.URL{Path: in.Schema}).EscapedPath())
 	switch {
+	case hold.Err() != nil:
+		return nil, hold.Err()
 	case loader.err != nil:
 		return nil, loader.err
 	case err != nil:
 		text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), base, "")), " ")
 		return nil, &config.Error{File: in.Schema, Problem: "is not a valid JSON Schema: " + clip(text, 1000)}
 	}
+	s.addGuards(reflect.ValueOf(append(parts, s.compiled)), map[*jsonschema.Schema]bool{})
+	s.check = check{}
 	return s, nil
+}
+
+// catch turns a stop into an error.
+func catch(err *error) {
+	switch cause := recover().(type) {
+	case nil:
+	case stop:
+		*err = cause.error
+	default:
+		panic(cause)
+	}
 }
 
 // fileLoader gives the library the files of a definition, and nothing of the network or the disk.
 type fileLoader struct {
-	files map[string]definition.File
-	err   error // the last one; the library hides its type
+	files     map[string]definition.File
+	hold      *meter.Hold
+	partsLeft int
+	err       error // the last one; the library hides its type
 }
 
 // Load implements jsonschema.URLLoader.
@@ -98,10 +142,20 @@ func (l *fileLoader) Load(address string) (any, error) {
 	if l.err = err; err != nil {
 		return nil, err
 	}
-	d, mistake := read(data, strings.HasSuffix(name, ".json"), false)
+	d, mistake := read(l.hold, data, strings.HasSuffix(name, ".json"))
 	if mistake != nil {
 		l.err = &config.Error{File: name, Line: mistake.Line, Key: mistake.Key, Problem: mistake.Why}
 		return nil, l.err
+	}
+	if l.partsLeft -= d.parts; l.partsLeft < 0 {
+		l.err = &config.Error{File: name, Problem: fmt.Sprintf("the schema has more than %d objects and booleans", maxParts)}
+		return nil, l.err
+	}
+	// A schema of schemas can leave out vocabularies.
+	if object, ok := d.value.(map[string]any); ok {
+		if vocabularies, ok := object["$vocabulary"].(map[string]any); ok {
+			vocabularies[countParts] = true
+		}
 	}
 	return d.value, nil
 }
@@ -114,73 +168,73 @@ func readStart(f definition.File) ([]byte, error) {
 	return f.Bytes()
 }
 
-// stepCounter ends a check that needs too long. The library has no other way to stop than a panic.
-type stepCounter struct{ left int }
-
-var errSteps = errors.New("checking the file against the schema needs too many steps")
-
-// Validate implements jsonschema.SchemaExt.
-func (c *stepCounter) Validate(*jsonschema.ValidatorContext, any) {
-	if c.left--; c.left < 0 {
-		panic(errSteps)
-	}
-}
-
-// CheckFrom is Check for a file that is not in memory. Its errors are those of r.
-func (s *Schema) CheckFrom(r io.Reader) ([]Mistake, error) {
+// CheckFrom is Check for a file that is not in memory. It also has the errors of r.
+func (s *Schema) CheckFrom(ctx context.Context, r io.Reader) ([]Mistake, error) {
 	data, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
 	if err != nil {
 		return nil, err
 	}
-	return s.Check(data), nil
+	return s.Check(ctx, data)
 }
 
-// Check returns the first mistakes of a file, in the order of its lines.
-func (s *Schema) Check(data []byte) []Mistake {
-	d, mistake := read(data, s.isJSON, false)
+// Check returns the first mistakes of a file, in the order of its lines. Its errors are those of ctx and of its meter.
+func (s *Schema) Check(ctx context.Context, data []byte) ([]Mistake, error) {
+	hold := meter.NewHold(ctx)
+	defer hold.Release()
+	d, mistake := read(hold, data, s.isJSON)
 	if mistake != nil {
-		return []Mistake{*mistake}
+		return []Mistake{*mistake}, hold.Err()
 	}
-	mistakes := s.validate(d)
-	if len(mistakes) > 0 && d.hasOldBooleans { // PyYAML reads "yes" and "off" as YAML 1.1 does
-		old, _ := read(data, false, true)
-		if others := s.validate(old); len(others) < len(mistakes) {
-			mistakes = others
+	need := hold.Peak()
+	found := s.validate(d, hold, need)
+	if len(found) > 0 && d.hasOldBooleans { // PyYAML reads "yes" and "off" as YAML 1.1 does
+		d.convert(nil, true)
+		if others := s.validate(d, hold, need); len(others) < len(found) {
+			found = others
 		}
 	}
-	return firstOf(mistakes)
+	return firstOf(found), hold.Err()
 }
 
-func (s *Schema) validate(d *document) (mistakes []Mistake) {
+// validate begins again if it needs more memory, because it must not wait for that while others wait for the schema.
+func (s *Schema) validate(d *document, hold *meter.Hold, need func(int) error) []finding {
+	for room := minRoom; ; room = min(16*room, maxRoom) {
+		var found []finding
+		err := need(room)
+		if err == nil {
+			found, err = s.try(check{document: d, hold: hold, room: room, known: map[question]*explained{}})
+		}
+		if err == nil {
+			return found
+		} else if err != errRoom || room == maxRoom {
+			return []finding{{Mistake: Mistake{Why: err.Error()}}}
+		}
+	}
+}
+
+func (s *Schema) try(c check) (found []finding, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer func() {
-		if cause := recover(); cause == errSteps {
-			mistakes = []Mistake{{Why: errSteps.Error()}}
-		} else if cause != nil {
-			panic(cause)
-		}
-	}()
+	defer func() { s.check = check{} }()
+	defer catch(&err)
 
-	s.steps.left = maxSteps
-	if wrong, ok := errors.AsType[*jsonschema.ValidationError](s.compiled.Validate(d.value)); ok {
-		for _, f := range explain(wrong) {
-			mistakes = append(mistakes, d.locate(f))
-		}
+	s.check = c
+	if wrong, ok := errors.AsType[*jsonschema.ValidationError](s.compiled.Validate(c.document.value)); ok {
+		found = s.check.explain(wrong)
 	}
-	return mistakes
+	return found, nil
 }
 
 // CheckBundle checks the schemas of a definition, and its examples against them. Problems of the definition are
 // returned as config.Errors.
-func CheckBundle(b *definition.Bundle) error {
+func CheckBundle(ctx context.Context, b *definition.Bundle) error {
 	var problems config.Errors
 	for i := range b.Definition.Inputs {
 		in := &b.Definition.Inputs[i]
 		if in.Schema == "" {
 			continue
 		}
-		s, err := Compile(in, b.ByPath())
+		s, err := compile(ctx, in, b.ByPath(), maxParts)
 		if problem, ok := errors.AsType[*config.Error](err); ok {
 			problems = append(problems, problem)
 			continue
@@ -195,7 +249,11 @@ func CheckBundle(b *definition.Bundle) error {
 		if err != nil {
 			return err
 		}
-		for _, m := range s.Check(example) {
+		mistakes, err := s.Check(ctx, example)
+		if err != nil {
+			return err
+		}
+		for _, m := range mistakes {
 			problems = append(problems, &config.Error{File: in.Example, Line: m.Line, Key: m.Key, Problem: m.Why})
 		}
 	}

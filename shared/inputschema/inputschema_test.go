@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"consort/shared/definition"
+	"consort/shared/testenv"
 )
 
 const modelSchema = `{
@@ -29,7 +30,7 @@ properties:
 
 func mustCompile(t testing.TB, file, schema string) *Schema {
 	t.Helper()
-	s, err := Compile(&definition.Input{File: file, Schema: "a schema.json"}, definition.NewFiles(map[string][]byte{
+	s, err := Compile(t.Context(), &definition.Input{File: file, Schema: "a schema.json"}, definition.NewFiles(map[string][]byte{
 		"a schema.json": []byte(schema), "parts/component.yaml": []byte(componentSchema),
 	}))
 	if err != nil {
@@ -38,9 +39,18 @@ func mustCompile(t testing.TB, file, schema string) *Schema {
 	return s
 }
 
-func checked(s *Schema, text string) string {
+func mistakesOf(t *testing.T, s *Schema, data []byte) []Mistake {
+	t.Helper()
+	mistakes, err := s.Check(t.Context(), data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return mistakes
+}
+
+func checked(t *testing.T, s *Schema, text string) string {
 	var lines []string
-	for _, m := range s.Check([]byte(text)) {
+	for _, m := range mistakesOf(t, s, []byte(text)) {
 		lines = append(lines, m.Error())
 	}
 	return strings.Join(lines, "\n")
@@ -78,7 +88,7 @@ func TestYAML(t *testing.T) {
 		"a: &a [*a]":                   "line 1: the file has more than 200000 values, or more than 100 levels",
 		strings.Repeat(" ", MaxSize+1): "is larger than 1 MiB, the most that a schema can check",
 	} {
-		if got := checked(s, text); got != want {
+		if got := checked(t, s, text); got != want {
 			t.Errorf("%.100q:\ngot  %s\nwant %s", text, got, want)
 		}
 	}
@@ -93,35 +103,93 @@ func TestJSON(t *testing.T) {
 		"components: []\n":                                            "line 1: not valid JSON: invalid character 'c' looking for beginning of value",
 		`{"components": [], "verbose": "yes"}`:                        "line 1: verbose: must be of type boolean, not string",
 	} {
-		if got := checked(s, text); got != want {
+		if got := checked(t, s, text); got != want {
 			t.Errorf("%q:\ngot  %s\nwant %s", text, got, want)
 		}
 	}
-	many := s.Check([]byte(`{"components": [` + strings.Repeat("1e999999999,\n{},\n", 50) + `{}]}`))
+	many := mistakesOf(t, s, []byte(`{"components": [`+strings.Repeat("1e999999999,\n{},\n", 50)+`{}]}`))
 	if got, want := many[len(many)-1].Error(), "line 22: 41 more mistakes begin here"; len(many) != 11 || got != want {
 		t.Errorf("got %d mistakes that end with %q, want 11 and %q", len(many), got, want)
 	}
 }
 
-// TestEndlessCheck has a schema whose work doubles with each level of the file.
-func TestEndlessCheck(t *testing.T) {
-	s := mustCompile(t, "a", `{"allOf": [{"items": {"$ref": "#"}}, {"items": {"$ref": "#"}}]}`)
-	if got := checked(s, strings.Repeat("[", 60)+strings.Repeat("]", 60)); got != errSteps.Error() {
-		t.Errorf("got %q, want %q", got, errSteps)
+// TestNestedAlternatives has schemas whose work would double with each level of the file.
+func TestNestedAlternatives(t *testing.T) {
+	operation := func(name string) string {
+		return `{"type": "object", "required": ["op", "parts"], "properties": {"op": {"const": "` + name + `"},
+			"parts": {"type": "array", "items": {"$ref": "#"}}}}`
 	}
-	if got := checked(s, "[[]]"); got != "" {
-		t.Errorf("the next file: got %q, want no mistake", got)
+	nested := func(leaf string) string {
+		return strings.Repeat("{op: sum, parts: [", 45) + leaf + strings.Repeat("]}", 45)
+	}
+	alternatives := `[{"type": "string"}, ` + operation("product") + `, ` + operation("sum") + `, ` + operation("x") + `]}`
+	const wrong = "must be of type string, not number; or must be of type object, not number"
+	for _, c := range []struct{ schema, text, want string }{
+		{`{"oneOf": ` + alternatives, nested("a"), ""},
+		{`{"oneOf": ` + alternatives, nested("1"), wrong},
+		{`{"anyOf": ` + alternatives, nested("1"), wrong},
+		{`{"unevaluatedProperties": false, "oneOf": ` + alternatives, nested("a"), ""},
+		{`{"type": "array", "allOf": [{"items": {"$ref": "#"}}, {"items": {"$ref": "#"}}]}`,
+			strings.Repeat("[", 60) + "1" + strings.Repeat("]", 60), "must be of type array, not number"},
+	} {
+		s, got := mustCompile(t, "a", c.schema), ""
+		testenv.CheckAllocations(t, 30<<20, func() { got = checked(t, s, c.text) })
+		if !strings.HasSuffix(got, c.want) || strings.Contains(got, "\n") || c.want == "" && got != "" {
+			t.Errorf("%.30s: got %q, want %q", c.schema, got, c.want)
+		}
+	}
+}
+
+func TestLimitsOfACheck(t *testing.T) {
+	var chain strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&chain, `"%d": {"$ref": "#/$defs/%d"},`, i, i+1)
+	}
+	deep := func(text string) string { return strings.Repeat("[", 90) + text + strings.Repeat("]", 90) }
+	for _, c := range []struct{ schema, text, want string }{
+		{`{"pattern": "(a?){1000}(b?){1000}(c?){1000}x"}`, strings.Repeat("a", 500_000), errSteps.Error()},
+		{`{"$ref": "#/$defs/0", "$defs": {` + chain.String() + `"50": {"items": {"$ref": "#"}}}}`, deep(""), errNesting.Error()},
+		{`{"prefixItems": [{"$ref": "#"}], "items": false}`, deep(strings.Repeat("1,", 25_000) + "1"), errRoom.Error()},
+		{`{"items": false}`, "[" + strings.Repeat("1,", 5000) + "1]", "at least 990 more mistakes begin here"},
+		{`{}`, "[" + strings.Repeat("?,", 500_000) + "]", "to be checked as YAML"},
+	} {
+		s := mustCompile(t, "a", c.schema)
+		if got := checked(t, s, c.text); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%.30s: got %.500q, want %q", c.schema, got, c.want)
+		}
+		if got := checked(t, s, "1"); got != "" {
+			t.Errorf("%.30s, the next file: got %q, want no mistake", c.schema, got)
+		}
+	}
+}
+
+// TestReferencesAndFormats checks what depends on parts of the library that the guards replace.
+func TestReferencesAndFormats(t *testing.T) {
+	const tree = `{"$ref": "tree", "$defs": {"leaf": {"$dynamicAnchor": "leaf", "type": "string"},
+		"tree": {"$id": "tree", "items": {"$dynamicRef": "#leaf"}, "$defs": {"any": {"$dynamicAnchor": "leaf"}}}}}`
+	const closed = `{"allOf": [{"properties": {"a": true}}], "unevaluatedProperties": false}`
+	const regex = `{"$schema": "http://json-schema.org/draft-07/schema#", "format": "regex"}`
+	for _, c := range []struct{ schema, text, want string }{
+		{tree, "[a]", ""}, {tree, "[1]", "line 1: [0]: must be of type string, not number"},
+		{closed, "a: 1", ""}, {closed, "b: 1", "line 1: b: is not allowed here"},
+		{regex, "a+", ""}, {regex, "a(", "missing closing )"},
+		{`{"$ref": "#"}`, "1", "reference cycle"},
+	} {
+		if got := checked(t, mustCompile(t, "a", c.schema), c.text); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%.30s, %s: got %q, want %q", c.schema, c.text, got, c.want)
+		}
 	}
 }
 
 func TestCheckBundle(t *testing.T) {
 	for schema, want := range map[string]string{
-		`{"type": "object"}`:                        "<nil>",
-		`{"properties": {"b": {"type": "string"}}}`: "example.yaml:2: b: must be of type string, not number",
-		"{\n\"type\" 1}":                            "schema.json:2: not valid JSON",
-		`{"type": "nothing"}`:                       "schema.json: is not a valid JSON Schema",
-		`{"$ref": "https://schemas.example/a"}`:     `it is not one of the files that "files" lists`,
-		`{"$ref": "../other.json"}`:                 `it is not one of the files that "files" lists`,
+		`{"type": "object"}`:                                     "<nil>",
+		`{"properties": {"b": {"type": "string"}}}`:              "example.yaml:2: b: must be of type string, not number",
+		"{\n\"type\" 1}":                                         "schema.json:2: not valid JSON",
+		`{"allOf": [` + strings.Repeat("{},", maxParts) + "{}]}": "more than 20000 objects",
+		`{"type": "nothing"}`:                                    "schema.json: is not a valid JSON Schema",
+		`{"$ref": "https://schemas.example/a"}`:                  `it is not one of the files that "files" lists`,
+		`{"$ref": "../other.json"}`:                              `it is not one of the files that "files" lists`,
 	} {
 		b, err := definition.FromFiles(map[string][]byte{
 			definition.MainFile: []byte(`format = 2
@@ -137,8 +205,8 @@ run.command = ["true"]`),
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(CheckBundle(b)); !strings.Contains(got, want) {
-			t.Errorf("%s: got %s, want %s", schema, got, want)
+		if got := fmt.Sprint(CheckBundle(t.Context(), b)); !strings.Contains(got, want) {
+			t.Errorf("%.100s: got %s, want %s", schema, got, want)
 		}
 	}
 }
@@ -148,7 +216,9 @@ func FuzzCheck(f *testing.F) {
 	f.Add(`{"components": [{"name": "a", "amplitude": 1e-9}], "seed": null}`)
 	s := mustCompile(f, "model.yaml", modelSchema)
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, m := range s.Check([]byte(text)) {
+		var mistakes []Mistake
+		testenv.CheckAllocations(t, 200<<20, func() { mistakes = mistakesOf(t, s, []byte(text)) }) // aliases multiply
+		for _, m := range mistakes {
 			if m.Why == "" || m.Line < 0 || m.Line > len(text)+2 {
 				t.Errorf("a mistake without a reason, or outside of the file: %+v", m)
 			}
@@ -159,7 +229,7 @@ func FuzzCheck(f *testing.F) {
 func TestAliasesOfLongTextsAreLimited(t *testing.T) {
 	long := strings.Repeat("a", 100_000)
 	for _, value := range []string{long, "{? " + long + " : 1}"} {
-		_, mistake := read([]byte("s: &s "+value+"\nl: ["+strings.Repeat("*s,", 100)+"]"), false, false)
+		_, mistake := read(nil, []byte("s: &s "+value+"\nl: ["+strings.Repeat("*s,", 100)+"]"), false)
 		if mistake == nil || !strings.Contains(mistake.Why, "8 MiB of text") {
 			t.Errorf("%.10s: got %v, want the limit of text", value, mistake)
 		}

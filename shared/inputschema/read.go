@@ -12,14 +12,17 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"consort/shared/config"
+	"consort/shared/meter"
 	"consort/shared/usertext"
 )
 
 // document is a file in the types of package encoding/json.
 type document struct {
+	root           *yaml.Node
 	value          any
 	place          *place
 	hasOldBooleans bool
+	parts          int // objects and booleans
 }
 
 // place is where a value is. The place of a member of an object is the line of its key.
@@ -29,8 +32,8 @@ type place struct {
 	children map[string]*place // by key or index
 }
 
-// read reads JSON or YAML. With oldBooleans, words such as yes and off are booleans.
-func read(data []byte, isJSON, oldBooleans bool) (*document, *Mistake) {
+// read reads JSON or YAML. If hold fails, so does read.
+func read(hold *meter.Hold, data []byte, isJSON bool) (*document, *Mistake) {
 	if len(data) > MaxSize {
 		return nil, &Mistake{Why: "is larger than " + config.Size(MaxSize).String() + ", the most that a schema can check"}
 	}
@@ -39,20 +42,30 @@ func read(data []byte, isJSON, oldBooleans bool) (*document, *Mistake) {
 	if isJSON || json.Valid(text) { // the library for YAML refuses some JSON
 		parse = parseJSON
 	}
-	root, mistake := parse(text)
+	root, mistake := parse(hold, text)
 	if mistake != nil {
 		return nil, mistake
 	}
 
-	c := converter{oldBooleans: oldBooleans}
-	d := &document{place: &place{line: max(1, root.Line)}}
-	d.value = c.convert(root, d.place, 0)
-	d.hasOldBooleans = c.hasOldBooleans
-	return d, c.mistake
+	d := &document{root: root}
+	return d, d.convert(hold, false)
 }
 
+// convert sets the value. With oldBooleans, words such as yes and off are booleans.
+func (d *document) convert(hold *meter.Hold, oldBooleans bool) *Mistake {
+	c := converter{hold: hold, oldBooleans: oldBooleans}
+	d.value, d.place = nil, &place{line: max(1, d.root.Line)}
+	d.value = c.convert(d.root, d.place, 0)
+	if d.hasOldBooleans, d.parts = c.hasOldBooleans, c.parts; !d.hasOldBooleans {
+		d.root = nil
+	}
+	return c.mistake
+}
+
+var tooManyValues = fmt.Sprintf("the file has more than %d values, or more than %d levels", maxValues, maxDepth)
+
 // parseJSON returns JSON as the nodes of YAML, which have lines.
-func parseJSON(text []byte) (*yaml.Node, *Mistake) {
+func parseJSON(hold *meter.Hold, text []byte) (*yaml.Node, *Mistake) {
 	if wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
 		before := bytes.TrimRight(text[:wrong.Offset], "\n")
 		return nil, &Mistake{Line: 1 + bytes.Count(before, []byte("\n")), Why: "not valid JSON: " + wrong.Error()}
@@ -61,6 +74,7 @@ func parseJSON(text []byte) (*yaml.Node, *Mistake) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	open := []*yaml.Node{{}}
+	nodes := 0
 	for line, offset := 1, int64(0); ; offset = decoder.InputOffset() {
 		token, err := decoder.Token()
 		if err != nil { // the end, because the text is valid
@@ -72,6 +86,9 @@ func parseJSON(text []byte) (*yaml.Node, *Mistake) {
 			continue
 		}
 
+		if nodes++; nodes > 2*maxValues || hold.Add(200) != nil {
+			return nil, &Mistake{Line: line, Why: tooManyValues}
+		}
 		n, parent := nodeOf(token), open[len(open)-1]
 		n.Line, parent.Content = line, append(parent.Content, n)
 		if n.Kind != yaml.ScalarNode {
@@ -97,15 +114,19 @@ func nodeOf(token json.Token) *yaml.Node {
 
 // converter turns nodes into values, and stops at the first mistake.
 type converter struct {
+	hold                        *meter.Hold
 	oldBooleans, hasOldBooleans bool
-	values, bytes               int
+	values, bytes, parts        int
 	mistake                     *Mistake
 }
 
 func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
-	if c.values++; c.mistake == nil && (c.values > maxValues || depth > maxDepth) {
-		why := fmt.Sprintf("the file has more than %d values, or more than %d levels", maxValues, maxDepth)
-		c.mistake = &Mistake{Line: at.line, Why: why}
+	bytes := 150
+	if len(n.Content) > 0 {
+		bytes += 250 // the smallest maps
+	}
+	if c.values++; c.mistake == nil && (c.values > maxValues || depth > maxDepth || c.hold.Add(bytes) != nil) {
+		c.mistake = &Mistake{Line: at.line, Why: tooManyValues}
 	}
 	if c.bytes += len(n.Value); c.mistake == nil && c.bytes > maxText {
 		why := "with each use of an alias, the file has more than " + config.Size(maxText).String() + " of text"
@@ -115,6 +136,9 @@ func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
 		return nil
 	}
 
+	if n.Kind == yaml.MappingNode || n.Tag == "!!bool" {
+		c.parts++
+	}
 	switch n.Kind {
 	case yaml.AliasNode:
 		return c.convert(n.Alias, at, depth+1)
@@ -124,6 +148,9 @@ func (c *converter) convert(n *yaml.Node, at *place, depth int) any {
 		list := make([]any, len(n.Content))
 		at.isList, at.children = true, map[string]*place{}
 		for i, element := range n.Content {
+			if c.mistake != nil {
+				break
+			}
 			child := &place{line: element.Line}
 			list[i], at.children[strconv.Itoa(i)] = c.convert(element, child, depth+1), child
 		}

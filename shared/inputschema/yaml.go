@@ -9,10 +9,15 @@ import (
 	"strconv"
 
 	"go.yaml.in/yaml/v3"
+
+	"consort/shared/meter"
 )
 
 // maxSearched is how many bytes are parsed again to find the line of an error.
 const maxSearched = 4 << 20
+
+// maxTree is the most bytes that the tree of a file may need.
+const maxTree = 200 << 20
 
 // lineReader reads at most one line at a time, so it shows how far a parser has come.
 type lineReader struct {
@@ -53,7 +58,10 @@ func decodeYAML(text io.Reader) (*yaml.Node, error) {
 
 var yamlPlace = regexp.MustCompile(`^(?:yaml: (?:line (\d+): )?)?`)
 
-func parseYAML(text []byte) (*yaml.Node, *Mistake) {
+func parseYAML(hold *meter.Hold, text []byte) (*yaml.Node, *Mistake) {
+	if memory := meter.YAMLMemory(text); memory > maxTree || hold.Add(memory) != nil {
+		return nil, &Mistake{Why: "has too many of the characters , : - ? [ and { to be checked as YAML"}
+	}
 	r := &lineReader{lines: slices.Collect(bytes.Lines(text))}
 	root, err := decodeYAML(r)
 	if err == nil {

@@ -8,7 +8,7 @@ import (
 // TestErrorInLargeYAML counts allocations, which show how often a text is parsed, in place of time.
 func TestErrorInLargeYAML(t *testing.T) {
 	half := strings.Repeat("- name: "+strings.Repeat("long", 90)+"\n  index: 2.5\n", 1000)
-	once := testing.AllocsPerRun(1, func() { parseYAML([]byte(half + half)) })
+	once := testing.AllocsPerRun(1, func() { parseYAML(nil, []byte(half+half)) })
 	for _, c := range []struct {
 		text  string
 		line  int
@@ -19,7 +19,7 @@ func TestErrorInLargeYAML(t *testing.T) {
 		{half + half + "- *nothing\n" + strings.Repeat("\n", 9000), 4001, "the cause can be in an earlier line"},
 	} {
 		var m *Mistake
-		cost := testing.AllocsPerRun(1, func() { _, m = parseYAML([]byte(c.text)) })
+		cost := testing.AllocsPerRun(1, func() { _, m = parseYAML(nil, []byte(c.text)) })
 		isRight := m != nil && (m.Line == c.line || m.Line > c.line && strings.Contains(c.words, "earlier"))
 		if !isRight || !strings.HasSuffix(m.Why, c.words) || cost > 7*once {
 			t.Errorf("got %v at %.1f times the cost of parsing, want line %d and %q at 7 times at most",

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -361,5 +362,5 @@ func loadDefinition(dir string) (*definition.Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	return bundle, inputschema.CheckBundle(bundle)
+	return bundle, inputschema.CheckBundle(context.Background(), bundle)
 }

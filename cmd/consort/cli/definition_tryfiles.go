@@ -4,6 +4,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -51,11 +52,11 @@ func checkSchemas(job *agent.TryJob) error {
 		if in == nil || in.Schema == "" || f.Folder {
 			continue
 		}
-		schema, err := inputschema.Compile(in, job.Bundle.ByPath())
+		schema, err := inputschema.Compile(context.Background(), in, job.Bundle.ByPath())
 		if err != nil {
 			return err
 		}
-		mistakes, err := schema.CheckFrom(io.NewSectionReader(f.Content, 0, f.Content.Size()))
+		mistakes, err := schema.CheckFrom(context.Background(), io.NewSectionReader(f.Content, 0, f.Content.Size()))
 		if err != nil {
 			return fmt.Errorf("read %s: %w", f.Name, err)
 		}

@@ -166,11 +166,15 @@ func (f *codeForm) checkText(e *editor, in *definition.Input) error {
 	if in.Schema == "" {
 		return nil
 	}
-	schema, err := f.Definitions.Schema(f.code, in)
+	schema, err := f.Definitions.Schema(f.ctx, f.code, in)
 	if err != nil {
 		return err
 	}
-	for _, m := range schema.Check([]byte(e.Text)) {
+	mistakes, err := schema.Check(f.ctx, []byte(e.Text))
+	if err != nil {
+		return err
+	}
+	for _, m := range mistakes {
 		e.Mistakes = append(e.Mistakes, strings.TrimSpace(sentence(definition.Problem{Why: m.Error()})))
 	}
 	e.IsValid = e.Mistakes == nil
