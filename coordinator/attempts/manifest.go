@@ -35,7 +35,7 @@ func (s *Service) readManifest(
 		return nil, err
 	}
 	if m.Outputs, err = results.outputs(complete); err == nil && complete {
-		err = s.addValues(m, d)
+		err = s.addValues(ctx, m, d)
 	}
 	return m, err
 }

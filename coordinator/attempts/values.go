@@ -1,18 +1,20 @@
 package attempts
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/returned"
 )
 
 // addValues adds to a manifest the values that the code has returned. It fails only if another try can read more.
-func (s *Service) addValues(m *command.Manifest, d *definition.Definition) error {
-	var set returned.Set
+func (s *Service) addValues(ctx context.Context, m *command.Manifest, d *definition.Definition) error {
+	set := returned.Set{Hold: meter.NewHold(ctx)}
 	for _, o := range m.Outputs {
 		if !d.Output(o.Id).Values {
 			continue
@@ -39,6 +41,7 @@ func (s *Service) readValues(set *returned.Set, d *definition.Definition, o *com
 		return err
 	}
 	defer file.Close()
+	defer set.Hold.Release()
 	return set.Read(d, o.Id, file)
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/html"
 
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/usertext"
 )
@@ -81,19 +82,24 @@ func previewDocument(in *input, kind Document) *Preview {
 }
 
 // Neighbours returns a file that a document names by a relative path, with its media type. It returns nil if there is
-// no such file, or if it has more than limit bytes.
-type Neighbours func(path string, limit int64) (data []byte, mediaType string)
+// no such file, or if fits refuses its size.
+type Neighbours func(path string, fits func(size int64) bool) (data []byte, mediaType string)
 
 // WriteDocument writes HTML or a notebook as one page of UTF-8 that contains its pictures and style sheets. If the file
-// cannot be shown, the page says why. The errors are those of reading and of ctx.
+// cannot be shown, the page says why. The errors are those of reading, of ctx and of its meter.
 //
 // The page is still hostile: send it only under a policy that forbids scripts and requests. Scripts are removed here
 // only so that a browser has nothing to complain about.
 func WriteDocument(ctx context.Context, out *bytes.Buffer, f File, neighbours Neighbours) error {
 	in := newInput(ctx, f, maxDocument+maxRead)
-	source, err := readDocument(in)
+	defer in.hold.Release()
+	need := in.hold.Peak()
+	source, err := readDocument(in, need)
 	if err == nil {
-		err = (&embedder{ctx: ctx, out: out, neighbours: neighbours}).copy(source)
+		err = need(embedderCopies * len(source))
+	}
+	if err == nil {
+		err = (&embedder{hold: in.hold, out: out, neighbours: neighbours}).copy(source)
 	}
 	if err := in.failure(); err != nil {
 		return fmt.Errorf("show %q: %w", f.Name, err)
@@ -106,9 +112,12 @@ func WriteDocument(ctx context.Context, out *bytes.Buffer, f File, neighbours Ne
 }
 
 // readDocument returns the HTML of a document.
-func readDocument(in *input) (string, error) {
+func readDocument(in *input, need func(int) error) (string, error) {
 	in, err := in.unpacked(maxDocument + maxRead)
 	if err != nil {
+		return "", err
+	}
+	if err := need(int(min(in.file.Size, maxDocument))); err != nil {
 		return "", err
 	}
 	data, err := in.head(maxDocument + 1)
@@ -117,16 +126,25 @@ func readDocument(in *input) (string, error) {
 	}
 	switch detectDocument(data[:min(len(data), table.SniffBytes)], in.file) {
 	case Notebook:
-		return notebookHTML(in.ctx, data)
+		return notebookHTML(data, need)
 	case HTML:
-		return usertext.Decode(data), nil
+		if err := need(embedderCopies * len(data)); err != nil {
+			return "", err
+		}
+		if source := usertext.Decode(data); len(source) <= maxDocumentOut {
+			return source, nil
+		}
+		return "", errDocumentSize
 	}
 	return "", errors.New("the file is neither HTML nor a notebook")
 }
 
+// embedderCopies is how often an embedder has its source in memory, if that is one token.
+const embedderCopies = 7
+
 // embedder copies HTML, and puts the files that it names into it.
 type embedder struct {
-	ctx        context.Context
+	hold       *meter.Hold
 	out        *bytes.Buffer
 	neighbours Neighbours
 	lookups    int
@@ -135,13 +153,16 @@ type embedder struct {
 func (e *embedder) copy(source string) error {
 	counter := &partCounter{Reader: strings.NewReader(source)}
 	tokens, inScript := html.NewTokenizer(counter), false
-	for ; e.ctx.Err() == nil && e.out.Len() <= maxDocumentOut; counter.parts = 0 {
+	for ; e.hold.Err() == nil && e.out.Len() <= maxDocumentOut; counter.parts = 0 {
 		switch kind := tokens.Next(); {
 		case kind == html.ErrorToken && tokens.Err() == io.EOF:
 			return nil
 		case kind == html.ErrorToken:
 			return tokens.Err()
 		case kind == html.StartTagToken || kind == html.SelfClosingTagToken:
+			if e.out.Len()+escapedSize(tokens.Raw()) > maxDocumentOut {
+				return errDocumentSize
+			}
 			tag := readTag(tokens, kind)
 			if inScript = tag.Data == "script"; tag.Data == "noscript" {
 				tokens.NextIsNotRawText() // the browser shows its content
@@ -154,6 +175,18 @@ func (e *embedder) copy(source string) error {
 		}
 	}
 	return errDocumentSize
+}
+
+// escapedSize returns the bytes of a text in HTML.
+func escapedSize[T string | []byte](text T) int {
+	size := len(text)
+	for i := range len(text) {
+		switch text[i] {
+		case '&', '\'', '"', '<', '>', '\r', 0:
+			size += 4
+		}
+	}
+	return size
 }
 
 // partCounter ends a token that could have a million attributes, because the tokenizer keeps them all in memory.
@@ -245,7 +278,9 @@ func (e *embedder) neighbour(address string) ([]byte, string) {
 		e.lookups > maxEmbedded {
 		return nil, ""
 	}
-	return e.neighbours(u.Path, int64(maxDocumentOut-e.out.Len())/2)
+	return e.neighbours(u.Path, func(size int64) bool {
+		return size <= int64(maxDocumentOut-e.out.Len())/2 && e.hold.Add(5*int(size)) == nil
+	})
 }
 
 func dataURL(mediaType string, data []byte) string {

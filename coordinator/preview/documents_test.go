@@ -11,13 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"consort/shared/meter"
 	"consort/shared/testenv"
 )
 
 func documentOf(t *testing.T, f File) string {
 	t.Helper()
 	var out bytes.Buffer
-	err := WriteDocument(t.Context(), &out, f, func(path string, _ int64) ([]byte, string) {
+	err := WriteDocument(t.Context(), &out, f, func(path string, _ func(int64) bool) ([]byte, string) {
 		return map[string][]byte{"a b.png": []byte("png"), "a.css": []byte("p {} </style>")}[path], "image/png"
 	})
 	if err != nil {
@@ -166,6 +167,7 @@ func TestLimitsOfDocuments(t *testing.T) {
 		"too large to show here":         fileOf("a.html.gz", "", compress(t, strings.Repeat("a", 2*maxDocument))),
 		"is too large to show":           fileOf("a.ipynb", "", attached),
 		"document is too large":          fileOf("a.html", "", "<p "+strings.Repeat("a ", 2<<20)+">"),
+		"large to show here; download":   fileOf("a.html", "", `<p a="`+strings.Repeat("<", 7<<20)+`">`),
 		"has too many parts":             fileOf("a.ipynb", "", `{"cells": [`+strings.Repeat("{},", 300_000)),
 		"This is not a Jupyter notebook": fileOf("a.ipynb", "", `{"cells": [`),
 	} {
@@ -199,11 +201,13 @@ func TestFormulas(t *testing.T) {
 func FuzzDocument(f *testing.F) {
 	f.Add(`<a href=#a>$\left(\frac{a}{b_1}\right.^{\rm c}$ ![](attachment:a)`)
 	f.Fuzz(func(t *testing.T, text string) {
-		for _, file := range []File{notebookWith(text), fileOf("a.html", "", text), fileOf("a.ipynb", "", text)} {
-			if got := documentOf(t, file); len(got) > maxDocumentOut {
-				t.Errorf("%d bytes of HTML", len(got))
+		testenv.CheckAllocations(t, meter.MaxMemory, func() {
+			for _, file := range []File{notebookWith(text), fileOf("a.html", "", text), fileOf("a.ipynb", "", text)} {
+				if got := documentOf(t, file); len(got) > maxDocumentOut {
+					t.Errorf("%d bytes of HTML", len(got))
+				}
 			}
-		}
+		})
 	})
 }
 
@@ -212,12 +216,14 @@ func FuzzPlot(f *testing.F) {
 	f.Add([]byte("wave,flux,err\n1,2,1\n2,3e9,nan\n900,1,2\n"))
 	f.Add([]byte(hduOf("1234", "SIMPLE  = T", "BITPIX  = 8", "NAXIS   = 1", "NAXIS1  = 4", "CRVAL1  = 2", "DC-FLAG = 1")))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		for hdu := range 2 {
-			var svg strings.Builder
-			if err := Plot(t.Context(), &svg, fileOf("a", "", string(content)), hdu); err != nil ||
-				strings.Contains(svg.String(), `="NaN`) {
-				t.Errorf("%v: %s", err, &svg)
+		testenv.CheckAllocations(t, meter.MaxMemory, func() {
+			for hdu := range 2 {
+				var svg strings.Builder
+				if err := Plot(t.Context(), &svg, fileOf("a", "", string(content)), hdu); err != nil ||
+					strings.Contains(svg.String(), `="NaN`) {
+					t.Errorf("%v: %s", err, &svg)
+				}
 			}
-		}
+		})
 	})
 }

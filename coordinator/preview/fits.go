@@ -65,7 +65,7 @@ func previewFITS(in *input, rows int) *Preview {
 
 // readTable reads the first rows of a table. With an error, it keeps those before it.
 func (hdu *HDU) readTable(in *input, rows int, free *room) error {
-	r, err := table.NewFITSReader(hdu.header, in.from(hdu.data), maxShown)
+	r, err := table.NewFITSReader(hdu.header, in.from(hdu.data), maxShown, in.hold)
 	if errors.Is(err, table.ErrUnsupported) {
 		hdu.Note = noteOf(err)
 		return nil
@@ -91,7 +91,7 @@ func readHDUs(in *input, n int) ([]HDU, error) {
 			return hdus, nil // the standard once allowed other data after the last HDU
 		}
 
-		h, err := fits.ReadHeader(in.from(offset), maxHeader)
+		h, err := table.ReadFITSHeader(in.from(offset), maxHeader, in.hold.Peak())
 		size, data := int64(0), offset+h.Size
 		if err == nil {
 			size, err = h.DataSize()

@@ -45,6 +45,7 @@ func FITSImage(ctx context.Context, w io.Writer, f File, hdu, maxSide int, stret
 		return fmt.Errorf("%w: not %.80q", ErrStretch, stretch)
 	}
 	in := newInput(ctx, f, maxPlane+maxRead)
+	defer in.hold.Release()
 	pixels, err := readImage(in, hdu, min(max(maxSide, 1), MaxSide))
 	if err := in.failure(); err != nil {
 		return fmt.Errorf("read HDU %d of %q: %w", hdu, f.Name, err)
@@ -81,6 +82,9 @@ type pixelGrid struct {
 	values        []float64 // row by row, in the order of the file
 }
 
+// memory returns the bytes for making a grid and its picture.
+func (g *pixelGrid) memory() int { return 2<<20 + int(10*g.width*g.height+8*g.width) }
+
 // pixelReader reads an image in chunks, so that its size does not matter for the use of memory.
 type pixelReader struct {
 	in      *input
@@ -107,6 +111,9 @@ func readPixels(in *input, hdu *HDU, maxSide int64) (*pixelGrid, error) {
 	r.factor = max(ceilDiv(max(hdu.Width, hdu.Height), maxSide), rowStep)
 
 	g := &pixelGrid{width: ceilDiv(hdu.Width, r.factor), height: ceilDiv(hdu.Height, r.factor)}
+	if err := in.hold.Add(g.memory()); err != nil {
+		return nil, err
+	}
 	g.values = make([]float64, g.width*g.height)
 	counts := make([]int, g.width)
 	scale, zero := h.Float("BSCALE", 1), h.Float("BZERO", 0)

@@ -18,6 +18,8 @@ const (
 	maxTiledPixels = 128 << 20
 	maxTilePixels  = 4 << 20
 	maxTiles       = 1 << 18
+
+	tilePixelMemory = 44 // bytes: compressed, unpacked, in order, and as a number
 )
 
 var tileMethods = []string{"RICE_1", "GZIP_1", "GZIP_2", "HCOMPRESS_1", "PLIO_1"}
@@ -91,6 +93,9 @@ func readTiles(in *input, hdu *HDU, maxSide int64) (*pixelGrid, error) {
 	}
 	factor := ceilDiv(max(hdu.Width, hdu.Height), maxSide)
 	g := &pixelGrid{width: ceilDiv(hdu.Width, factor), height: ceilDiv(hdu.Height, factor)}
+	if err := in.hold.Add(g.memory() + int(8*g.width*g.height+tilePixelMemory*r.width*r.height*depth)); err != nil {
+		return nil, err
+	}
 	g.values = make([]float64, g.width*g.height)
 	counts, buffer := make([]int, len(g.values)), make([]float64, r.width*r.height*depth)
 

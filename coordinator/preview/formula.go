@@ -46,6 +46,9 @@ var (
 
 // isFormula reports whether a text is one formula that can be drawn.
 func isFormula(text string) bool {
+	if len(text) > 2*maxFormula {
+		return false
+	}
 	_, isDrawn := formulaHTML(text)
 	return isDrawn && codeOrFormula.FindString(text) == strings.TrimSpace(text)
 }
@@ -94,14 +97,15 @@ func (f *formula) next() string {
 
 // row converts the tokens up to end, and takes end too. "" is the end of the formula.
 func (f *formula) row(end string) string {
-	markup, wasUpright := "", f.isUpright
+	var markup strings.Builder
+	wasUpright := f.isUpright
 	for f.peek() != end && !f.isUnknown {
-		markup += f.withScripts()
+		markup.WriteString(f.withScripts())
 	}
 	if f.isUpright = wasUpright; end != "" {
 		f.next()
 	}
-	return "<mrow>" + markup + "</mrow>"
+	return "<mrow>" + markup.String() + "</mrow>"
 }
 
 func (f *formula) withScripts() string {
@@ -155,8 +159,13 @@ func (f *formula) atom() string {
 		return f.command(token)
 	}
 	f.isUnknown = f.isUnknown || strings.ContainsAny(token, "}&^_$%#")
-	return `<mo stretchy="false">` + html.EscapeString(strings.NewReplacer("-", "−", "'", "′").Replace(token)) + "</mo>"
+	return `<mo stretchy="false">` + html.EscapeString(signs.Replace(token)) + "</mo>"
 }
+
+var (
+	signs     = strings.NewReplacer("-", "−", "'", "′")
+	stretched = strings.NewReplacer(` stretchy="false"`, "", ">.<", "><")
+)
 
 const thinSpace = `<mspace width="0.2em"></mspace>`
 
@@ -177,7 +186,6 @@ func (f *formula) command(name string) string {
 	case `\text`, `\textrm`, `\mbox`:
 		return f.text()
 	case `\left`:
-		stretched := strings.NewReplacer(` stretchy="false"`, "", ">.<", "><")
 		markup := stretched.Replace(f.atom())
 		markup += f.row(`\right`)
 		return element("mrow", markup+stretched.Replace(f.atom()))

@@ -9,6 +9,9 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"consort/shared/meter"
+	"consort/shared/testenv"
 )
 
 // addSeeds adds a file of each kind.
@@ -41,27 +44,29 @@ func addSeeds(f *testing.F) {
 func FuzzMake(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, content []byte) {
-		start := time.Now()
-		p, err := Make(t.Context(), fileOf("a.csv", "", string(content)), 5)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if took := time.Since(start); took > 5*time.Second {
-			t.Errorf("took %s", took)
-		}
-
-		checkLine(t, p.Note)
-		checkTable(t, p.Table)
-		if p.FITS == nil {
-			return
-		}
-		for _, hdu := range p.FITS.HDUs {
-			checkLine(t, hdu.Name)
-			checkTable(t, hdu.Table)
-			for _, c := range hdu.Cards {
-				checkLine(t, c.Key+c.Value+c.Comment)
+		testenv.CheckAllocations(t, meter.MaxMemory, func() {
+			start := time.Now()
+			p, err := Make(t.Context(), fileOf("a.csv", "", string(content)), 5)
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
+			if took := time.Since(start); took > 5*time.Second {
+				t.Errorf("took %s", took)
+			}
+
+			checkLine(t, p.Note)
+			checkTable(t, p.Table)
+			if p.FITS == nil {
+				return
+			}
+			for _, hdu := range p.FITS.HDUs {
+				checkLine(t, hdu.Name)
+				checkTable(t, hdu.Table)
+				for _, c := range hdu.Cards {
+					checkLine(t, c.Key+c.Value+c.Comment)
+				}
+			}
+		})
 	})
 }
 
@@ -89,11 +94,13 @@ func checkLine(t *testing.T, text string) {
 func FuzzFITSImage(f *testing.F) {
 	addSeeds(f)
 	f.Fuzz(func(t *testing.T, content []byte) {
-		for hdu := range 2 {
-			err := FITSImage(t.Context(), io.Discard, fitsFileOf(string(content)), hdu, 20, "log")
-			if err != nil && !errors.Is(err, ErrNoImage) {
-				t.Error(err)
+		testenv.CheckAllocations(t, meter.MaxMemory, func() {
+			for hdu := range 2 {
+				err := FITSImage(t.Context(), io.Discard, fitsFileOf(string(content)), hdu, 20, "log")
+				if err != nil && !errors.Is(err, ErrNoImage) {
+					t.Error(err)
+				}
 			}
-		}
+		})
 	})
 }

@@ -30,6 +30,10 @@ func (in *input) unpacked(limit int64) (*input, error) {
 	readLimit := in.left
 	in.left += limit
 
+	const maxRatio = 1032 // of gzip
+	if err := in.hold.Add(2 * int(min(maxRatio*in.file.Size, maxKept))); err != nil {
+		return nil, err
+	}
 	u := &unpacker{ctx: in.ctx, packed: in, left: limit}
 	if err := u.restart(); err != nil {
 		return nil, fmt.Errorf("unpack: %w", err)
@@ -42,7 +46,7 @@ func (in *input) unpacked(limit int64) (*input, error) {
 	if len(u.kept) < maxKept {
 		f.ReaderAt, f.Size = bytes.NewReader(u.kept), int64(len(u.kept))
 	}
-	return newInput(in.ctx, f, readLimit), nil
+	return newHeldInput(in.ctx, in.hold, f, readLimit), nil
 }
 
 // unpacker reads the content of a compressed file at any offset. To go back, it unpacks again from the start.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"consort/shared/fits"
+	"consort/shared/meter"
 )
 
 // errLimit is returned for reading more of a file than a preview may.
@@ -20,23 +21,30 @@ const (
 // input reads a file for one preview, and at most a given number of bytes of it.
 type input struct {
 	ctx  context.Context
+	hold *meter.Hold // all memory of the preview
 	file File
 	left int64 // bytes that may still be read
 	err  error // of the disk, not of the content
 
-	pages map[int64][]byte // parts of the file by their offset, for small reads
+	pages     map[int64][]byte // parts of the file by their offset, for small reads
+	needPages func(int) error
 }
 
+// newInput returns an input whose hold the caller releases.
 func newInput(ctx context.Context, f File, limit int64) *input {
-	return &input{ctx: ctx, file: f, left: limit, pages: map[int64][]byte{}}
+	return newHeldInput(ctx, meter.NewHold(ctx), f, limit)
 }
 
-// failure returns the error of ctx or of the disk. All other errors are about the content.
-func (in *input) failure() error { return cmp.Or(in.ctx.Err(), in.err) }
+func newHeldInput(ctx context.Context, hold *meter.Hold, f File, limit int64) *input {
+	return &input{ctx: ctx, hold: hold, file: f, left: limit, pages: map[int64][]byte{}, needPages: hold.Peak()}
+}
+
+// failure returns the error of ctx, of its meter or of the disk. All other errors are about the content.
+func (in *input) failure() error { return cmp.Or(in.hold.Err(), in.err) }
 
 // ReadAt implements io.ReaderAt. It never reads beyond the file's size.
 func (in *input) ReadAt(p []byte, offset int64) (int, error) {
-	if err := in.ctx.Err(); err != nil {
+	if err := in.hold.Err(); err != nil {
 		return 0, err
 	}
 	if offset < 0 || offset >= in.file.Size {
@@ -82,6 +90,9 @@ func (c cached) page(offset int64) ([]byte, error) {
 	}
 	if len(c.pages) == maxPages {
 		clear(c.pages)
+	}
+	if err := c.needPages(pageSize * (len(c.pages) + 1)); err != nil {
+		return nil, err
 	}
 	page := make([]byte, pageSize)
 	n, err := c.input.ReadAt(page, offset)

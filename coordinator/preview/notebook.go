@@ -1,7 +1,6 @@
 package preview
 
 import (
-	"context"
 	_ "embed"
 	"fmt"
 	"html"
@@ -27,6 +26,9 @@ var notebookStart = `<!doctype html><html lang="en"><meta name="viewport" conten
 // maxColoured is the size in bytes of the largest cell of code that gets colours.
 const maxColoured = 32 << 10
 
+// markdownMemory is the memory for each byte of a cell of text.
+const markdownMemory = 300
+
 // cellMarkdown keeps HTML, as Jupyter does. The frame makes that safe.
 var cellMarkdown = goldmark.New(
 	goldmark.WithExtensions(extension.GFM), goldmark.WithRendererOptions(markdownhtml.WithUnsafe()))
@@ -35,34 +37,55 @@ var cellMarkdown = goldmark.New(
 type notebookWriter struct {
 	strings.Builder
 	isPython bool
+
+	need      func(int) error // counts memory
+	notebook  int             // its bytes
+	isTooLong bool
 }
 
-func notebookHTML(ctx context.Context, data []byte) (string, error) {
+func notebookHTML(data []byte, need func(int) error) (string, error) {
+	memory := notebook.Memory(data)
+	if err := need(len(data) + memory); err != nil {
+		return "", err
+	}
 	n, err := notebook.Parse(data)
 	if err != nil {
 		return "", err
 	}
-	w := &notebookWriter{isPython: n.Language() == "python"}
+	w := &notebookWriter{isPython: n.Language() == "python", need: need, notebook: memory / 2}
 	w.WriteString(notebookStart)
 	for _, cell := range n.Cells {
 		w.writeSource(cell)
 		for _, o := range cell.Outputs {
-			if w.isOver(ctx) {
+			if w.isOver() {
 				break
 			}
 			w.WriteString(`<div class="output">`)
 			w.writeOutput(o)
 			w.WriteString("</div>\n")
 		}
-		if w.isOver(ctx) {
+		if w.isOver() {
 			return "", errDocumentSize
 		}
 	}
 	return w.String(), nil
 }
 
-func (w *notebookWriter) isOver(ctx context.Context) bool {
-	return ctx.Err() != nil || w.Len() > maxDocumentOut
+func (w *notebookWriter) isOver() bool { return !w.hasRoom(0) }
+
+// hasRoom reports whether more bytes can be written.
+func (w *notebookWriter) hasRoom(bytes int) bool {
+	size := w.Len() + bytes
+	w.isTooLong = w.isTooLong || size > maxDocumentOut || w.need(w.notebook+3*size) != nil
+	return !w.isTooLong
+}
+
+// escape returns a text as HTML, or "" if there is no room for it.
+func (w *notebookWriter) escape(text string) string {
+	if !w.hasRoom(escapedSize(text)) {
+		return ""
+	}
+	return html.EscapeString(text)
 }
 
 func (w *notebookWriter) writeSource(cell notebook.Cell) {
@@ -86,9 +109,10 @@ func (w *notebookWriter) writeSource(cell notebook.Cell) {
 	w.WriteString("</div>\n")
 }
 
-// pythonToken has a group for each of tokenClasses.
+// pythonToken has a group for each of tokenClasses. A string needs no end, because each search for one would begin again.
 var (
-	pythonToken = regexp.MustCompile(`(#.*)|("""(?s:.*?)"""|'''(?s:.*?)'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')|` +
+	pythonToken = regexp.MustCompile(`(#.*)|("""(?s:.*?)(?:"""|$)|'''(?s:.*?)(?:'''|$)|` +
+		`"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?)|` +
 		`\b(and|as|assert|async|await|break|class|continue|def|del|elif|else|except|finally|for|from|global|if|import|` +
 		`in|is|lambda|nonlocal|not|or|pass|raise|return|try|while|with|yield|None|True|False)\b|` +
 		`\b(\d[\d_]*\.?\d*(?:[eE][-+]?\d+)?)`)
@@ -108,7 +132,7 @@ func (w *notebookWriter) writeCode(source string) {
 			end = found[1]
 		}
 	}
-	w.WriteString(html.EscapeString(source[end:]))
+	w.WriteString(w.escape(source[end:]))
 }
 
 // maxPrinted is how many bytes of the start and of the end of a long output are shown.
@@ -139,9 +163,11 @@ func (w *notebookWriter) writeOutput(o notebook.Output) {
 	case o.Type == "stream":
 		w.writePlain("", string(o.Text))
 	case markup != "" && (!hasScript || strings.Contains(markup, "<table") && picture == ""):
-		w.WriteString(markup)
+		if w.hasRoom(len(markup)) {
+			w.WriteString(markup)
+		}
 	case picture != "":
-		fmt.Fprintf(w, `<img src="%s" alt="%s">`, html.EscapeString(picture),
+		fmt.Fprintf(w, `<img src="%s" alt="%s">`, w.escape(picture),
 			html.EscapeString(cleanLine(string(o.Data["text/plain"]))))
 	case o.Data["text/markdown"] != "":
 		w.writeMarkdown(string(o.Data["text/markdown"]), nil)
@@ -173,7 +199,9 @@ func pictureURL(forms notebook.Forms) string {
 var placeholder = regexp.MustCompile(`\x{E000}\d+\x{E001}|"attachment:[^"]*"`)
 
 func (w *notebookWriter) writeMarkdown(source string, attachments map[string]notebook.Forms) {
-	if markdown.IsCostly(source) {
+	// The search for the end of an environment can begin again at each start.
+	if markdown.IsCostly(source) || strings.Count(source, `\begin{`)*len(source) > 1<<20 ||
+		w.need(w.notebook+3*w.Len()+markdownMemory*len(source)) != nil {
 		w.writePlain("", source)
 		return
 	}
@@ -194,16 +222,16 @@ func (w *notebookWriter) writeMarkdown(source string, attachments map[string]not
 
 	var converted strings.Builder
 	_ = cellMarkdown.Renderer().Render(&converted, marked, document) // writing to memory cannot fail
-	size := w.Len()
+	size := 0
 	w.WriteString(placeholder.ReplaceAllStringFunc(converted.String(), func(found string) string {
 		name, isAttachment := strings.CutPrefix(strings.Trim(found, `"`), "attachment:")
-		if size > maxDocumentOut { // a cell can name a large attachment many times
+		if !w.hasRoom(size) { // a cell can name a large attachment many times
 			return ""
 		}
 		text := formulas[found]
 		if isAttachment {
 			name, _ = url.PathUnescape(html.UnescapeString(name))
-			text = `"` + html.EscapeString(pictureURL(attachments[name])) + `"`
+			text = `"` + w.escape(pictureURL(attachments[name])) + `"`
 		}
 		size += len(text)
 		return text

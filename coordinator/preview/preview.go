@@ -62,10 +62,11 @@ const (
 	maxText = 64 << 10 // bytes shown of a text
 )
 
-// Make returns a preview with at most the given number of rows for each table. Its errors are those of reading and of
-// ctx: a damaged file has a preview with a note.
+// Make returns a preview with at most the given number of rows for each table. Its errors are those of reading, of
+// ctx and of its meter: a damaged file has a preview with a note.
 func Make(ctx context.Context, f File, rows int) (*Preview, error) {
 	in := newInput(ctx, f, maxRead)
+	defer in.hold.Release()
 	p, err := makePreview(in, max(rows, 0))
 	if err := in.failure(); err != nil {
 		return nil, fmt.Errorf("preview %q: %w", f.Name, err)
@@ -84,6 +85,9 @@ func makePreview(in *input, rows int) (*Preview, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := in.hold.Add(int(min(4*maxText+100*min(in.file.Size, maxTables), maxTables))); err != nil {
+		return nil, err
+	}
 	head, err := in.head(table.SniffBytes)
 	if err != nil {
 		return nil, err
@@ -100,12 +104,12 @@ func makePreview(in *input, rows int) (*Preview, error) {
 	case imageFile:
 		return previewImage(in, head), nil
 	case votableFile:
-		return previewTable(in.beginning(maxXML), rows), nil
+		return previewTable(in, maxXML, rows), nil
 	case csvFile:
 		if table.IsMarkup(head) { // such as the error page of a failed download
 			return previewText(in)
 		}
-		return previewTable(in.beginning(maxCSV), rows), nil
+		return previewTable(in, maxCSV, rows), nil
 	case textFile:
 		p, err := previewText(in)
 		if err == nil {

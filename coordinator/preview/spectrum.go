@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"consort/shared/fits"
+	"consort/shared/meter"
 	"consort/shared/table"
 )
 
@@ -21,6 +22,8 @@ const (
 	maxPoints       = 1 << 20
 	maxSpectrumRead = 64 << 20 // bytes of a table
 	maxSpectrumCell = 4 << 20  // bytes of an array in a cell
+
+	pointMemory = 56 // bytes
 )
 
 var errPoints = fmt.Errorf("the spectrum has more than %d points", maxPoints)
@@ -35,6 +38,7 @@ type spectrum struct {
 // spectrum that can be read, the picture says why. Its errors are those of reading, of writing and of ctx.
 func Plot(ctx context.Context, w io.Writer, f File, hdu int) error {
 	in := newInput(ctx, f, maxSpectrumRead+maxRead)
+	defer in.hold.Release()
 	s, err := readSpectrum(in, hdu)
 	if err := in.failure(); err != nil {
 		return fmt.Errorf("plot %q: %w", f.Name, err)
@@ -52,11 +56,11 @@ func readSpectrum(in *input, n int) (*spectrum, error) {
 		return nil, err
 	}
 	if head, _ := in.head(table.SniffBytes); table.Detect(head) != table.FITS {
-		r, err := table.NewReader(in.beginning(maxSpectrumRead), table.Options{})
+		r, err := table.NewReader(in.beginning(maxSpectrumRead), table.Options{Hold: in.hold})
 		if err != nil {
 			return nil, err
 		}
-		return readColumns(in.ctx, r)
+		return readColumns(in.hold, r)
 	}
 
 	hdus, err := readHDUs(in, min(n, maxHDUs-1)+1)
@@ -68,11 +72,11 @@ func readSpectrum(in *input, n int) (*spectrum, error) {
 	case hdus[n].Kind != "table":
 		return nil, errors.New("this HDU has no spectrum")
 	}
-	r, err := table.NewFITSReader(hdus[n].header, in.from(hdus[n].data), maxSpectrumCell)
+	r, err := table.NewFITSReader(hdus[n].header, in.from(hdus[n].data), maxSpectrumCell, in.hold)
 	if err != nil {
 		return nil, err
 	}
-	return readColumns(in.ctx, r)
+	return readColumns(in.hold, r)
 }
 
 // line returns the first axis of an image that is longer than one pixel, and its length.
@@ -100,6 +104,9 @@ func readLine(in *input, hdu HDU) (*spectrum, error) {
 		hdu.Width, hdu.Height = length, 1
 	}
 	hdu.Plane = 0
+	if err := in.hold.Add(pointMemory / 2 * int(length)); err != nil {
+		return nil, err
+	}
 	line, err := read(in, &hdu, length)
 	if err != nil {
 		return nil, err
@@ -216,7 +223,7 @@ func numbers(cell string) (all []float64) {
 }
 
 // readColumns reads a spectrum with a row for each point, or one that is in the arrays of the first row, as ESO's are.
-func readColumns(ctx context.Context, r *table.Reader) (*spectrum, error) {
+func readColumns(hold *meter.Hold, r *table.Reader) (*spectrum, error) {
 	x, y, e := spectrumColumns(r.Columns)
 	if x < 0 || y < 0 {
 		return nil, errors.New("the table has no spectrum")
@@ -224,7 +231,7 @@ func readColumns(ctx context.Context, r *table.Reader) (*spectrum, error) {
 	s := &spectrum{
 		xTitle: withUnit(r.Columns[x].Name, r.Columns[x].Unit), yTitle: withUnit(r.Columns[y].Name, r.Columns[y].Unit),
 	}
-	for ctx.Err() == nil && len(s.x) <= maxPoints {
+	for need := hold.Peak(); need(pointMemory*(len(s.x)|1023)) == nil && len(s.x) <= maxPoints; {
 		row, err := r.Next()
 		if err == io.EOF {
 			return s, nil
@@ -232,6 +239,9 @@ func readColumns(ctx context.Context, r *table.Reader) (*spectrum, error) {
 			return nil, err
 		}
 		if row.Number == 1 && strings.Contains(strings.TrimSpace(row.Cells[x]), " ") {
+			if err := need(pointMemory * min(strings.Count(row.Cells[x], " "), maxPoints)); err != nil {
+				return nil, err
+			}
 			return s, s.setArrays(row.Cells[x], row.Cells[y])
 		}
 		s.x, s.y = append(s.x, number(row.Cells[x])), append(s.y, number(row.Cells[y]))

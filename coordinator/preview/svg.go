@@ -69,7 +69,7 @@ type svgScan struct {
 
 // isCostlySVG reports whether a browser may need very long to draw an SVG file. It is also true for a damaged file.
 func isCostlySVG(in *input) bool {
-	if in.file.Size > maxSVG {
+	if in.file.Size > maxSVG || in.hold.Add(32*int(in.file.Size)) != nil { // each <g/> is a node
 		return true
 	}
 	s := svgScan{ids: map[string]*svgNode{}, open: []*svgNode{{}}}

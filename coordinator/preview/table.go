@@ -115,8 +115,8 @@ func (t *Table) fill(r *table.Reader, free *room, rows int, count bool) (ragged,
 }
 
 // previewTable shows the first table of a text or a VOTable. It counts the rows, because few files state their number.
-func previewTable(file io.Reader, rows int) *Preview {
-	r, err := table.NewReader(file, table.Options{})
+func previewTable(in *input, limit int64, rows int) *Preview {
+	r, err := table.NewReader(in.beginning(limit), table.Options{Hold: in.hold})
 	if err != nil {
 		return &Preview{Note: noteOf(err)}
 	}

@@ -61,12 +61,12 @@ func findTextTable(in *input) (format TableFormat, isSpectrum bool) {
 		head = head[:bytes.LastIndexAny(head, "\r\n")+1]
 	}
 
-	fixed, err := table.NewFixedReader(bytes.NewReader(head))
+	fixed, err := table.NewFixedReader(bytes.NewReader(head), in.hold)
 	isFixed := err == nil && beginsAsTable(fixed) != nil
 	if isFixed && fixed.Format == table.Ruled {
 		return FixedTable, false
 	}
-	if r, err := table.NewReader(in.beginning(maxText), table.Options{}); err == nil {
+	if r, err := table.NewReader(in.beginning(maxText), table.Options{Hold: in.hold}); err == nil {
 		if t := beginsAsTable(r); t != nil {
 			return TextTable, t.isSpectrum(r.Columns)
 		}

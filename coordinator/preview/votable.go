@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/meter"
 	"consort/shared/returned"
 	"consort/shared/table"
 	"consort/shared/votable"
@@ -23,17 +24,19 @@ type Conversion struct {
 	file   File
 	format TableFormat
 	fields []votable.Field
+
+	Memory int64 // bytes that Write needs, besides small buffers
 }
 
 // ErrNoTable is returned for a file that cannot be converted.
 var ErrNoTable = errors.New("the file cannot be read as a table")
 
-func (c *Conversion) readTable() (*table.Reader, error) {
+func (c *Conversion) readTable(hold *meter.Hold) (*table.Reader, error) {
 	file := io.NewSectionReader(c.file, 0, c.file.Size)
 	if c.format == FixedTable {
-		return table.NewFixedReader(file)
+		return table.NewFixedReader(file, hold)
 	}
-	return table.NewReader(file, table.Options{})
+	return table.NewReader(file, table.Options{Hold: hold})
 }
 
 // NewConversion reads the whole table, because each cell can change the type of its column.
@@ -42,20 +45,21 @@ func NewConversion(ctx context.Context, f File) (*Conversion, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Conversion{file: f, format: p.TableFormat}
-	r, err := c.readTable()
+	c, hold := &Conversion{file: f, format: p.TableFormat}, meter.NewHold(ctx)
+	defer hold.Release()
+	r, err := c.readTable(hold)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
+		return nil, cmp.Or(hold.Err(), fmt.Errorf("%w: %w", ErrNoTable, err))
 	}
 	types := make([]returned.Type, len(r.Columns))
-	for ctx.Err() == nil {
+	for hold.Err() == nil {
 		row, err := r.Next()
 		if err == io.EOF {
-			c.fields = fieldsOf(r.Columns, types)
+			c.fields, c.Memory = fieldsOf(r.Columns, types), int64(hold.Bytes())
 			return c, nil
 		}
 		if err != nil && (!errors.Is(err, table.ErrCells) || len(row.Cells) > len(types)) { // missing cells are empty
-			return nil, fmt.Errorf("%w: %w", ErrNoTable, err)
+			return nil, cmp.Or(hold.Err(), fmt.Errorf("%w: %w", ErrNoTable, err))
 		}
 		for i, cell := range row.Cells {
 			if text, t := parseCell(r.Columns[i], cell); text != "" {
@@ -63,7 +67,7 @@ func NewConversion(ctx context.Context, f File) (*Conversion, error) {
 			}
 		}
 	}
-	return nil, ctx.Err()
+	return nil, hold.Err()
 }
 
 // parseCell also reads a decimal comma in a column of numbers, unless the comma could separate thousands.
@@ -96,7 +100,7 @@ func fieldsOf(columns []table.Column, types []returned.Type) (fields []votable.F
 
 // Write writes the VOTable, row by row.
 func (c *Conversion) Write(out io.Writer) error {
-	r, err := c.readTable()
+	r, err := c.readTable(nil)
 	if err != nil {
 		return err
 	}

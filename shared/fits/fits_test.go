@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"consort/shared/testenv"
 )
 
 func headerOf(lines ...string) []byte {
@@ -54,15 +56,17 @@ func FuzzDecodeRice(f *testing.F) {
 func FuzzReadHeader(f *testing.F) {
 	f.Add(headerOf("XTENSION= 'BINTABLE'", "BITPIX  = 8", "NAXIS   = 1", "NAXIS1  = 8", "TFIELDS = 1", "TFORM1  = 'PE'"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		h, _ := ReadHeader(bytes.NewReader(data), 1<<20)
-		if size, _ := h.DataSize(); size < 0 || size > MaxSize {
-			t.Errorf("the size %d is out of range", size)
-		}
-		columns, _ := h.Columns()
-		for _, c := range columns {
-			if c.Offset < 0 || c.Size < 0 || c.Offset+c.Size > h.Integer("NAXIS1", 0) {
-				t.Errorf("column %+v is outside of the rows", c)
+		testenv.CheckAllocations(t, 1<<20+100*len(data), func() {
+			h, _ := ReadHeader(bytes.NewReader(data), 1<<20)
+			if size, _ := h.DataSize(); size < 0 || size > MaxSize {
+				t.Errorf("the size %d is out of range", size)
 			}
-		}
+			columns, _ := h.Columns()
+			for _, c := range columns {
+				if c.Offset < 0 || c.Size < 0 || c.Offset+c.Size > h.Integer("NAXIS1", 0) {
+					t.Errorf("column %+v is outside of the rows", c)
+				}
+			}
+		})
 	})
 }

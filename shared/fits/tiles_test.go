@@ -1,6 +1,10 @@
 package fits
 
-import "testing"
+import (
+	"testing"
+
+	"consort/shared/testenv"
+)
 
 // FuzzTiles checks that no tile makes a decoder panic. Package preview compares the pixels with those of funpack.
 func FuzzTiles(f *testing.F) {
@@ -8,10 +12,12 @@ func FuzzTiles(f *testing.F) {
 		"\xf0\x01\x23\x45\x00\x00\x00\x00\x00\x00"))
 	f.Add([]byte("\x00\x00\x00\x07\xff\x9c\x00\x0a\x00\x00\x00\x00\x00\x00\x50\x03\x10\x01\x00\x02"))
 	f.Fuzz(func(t *testing.T, tile []byte) {
-		for _, decode := range []func([]float64, []byte) error{DecodeHCompress, DecodePLIO} {
-			if err := decode(make([]float64, 20), tile); err != nil && err != ErrTile {
-				t.Errorf("got %v, want ErrTile", err)
+		testenv.CheckAllocations(t, 1<<20+100*len(tile), func() {
+			for _, decode := range []func([]float64, []byte) error{DecodeHCompress, DecodePLIO} {
+				if err := decode(make([]float64, 20), tile); err != nil && err != ErrTile {
+					t.Errorf("got %v, want ErrTile", err)
+				}
 			}
-		}
+		})
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
@@ -36,14 +37,39 @@ func without(parsers []util.PrioritizedValue, unwanted any) []util.PrioritizedVa
 var tooNested = regexp.MustCompile(`(?m)^(?:[ \t]*(?:>|[-+*][ \t]|\d+[.)][ \t])){20}`)
 
 // IsCostly reports whether converting a text can need time or memory by the square of its size: deep nesting, a table
-// whose short rows are filled up, or many uses of one long link. Show such a text as it is.
+// whose short rows are filled up, many uses of one long link, or a paragraph full of marks. Show such a
+// text as it is.
 func IsCostly(text string) bool {
 	columns := 0
 	for line := range strings.Lines(text) {
 		columns = max(columns, strings.Count(line, "|"))
 	}
 	return len(text) > 64<<10 || tooNested.MatchString(text) || columns*strings.Count(text, "\n") > 50_000 ||
-		strings.Contains(text, "]:") && strings.Count(text, "[")*len(text) > 8<<20
+		strings.Contains(text, "]:") && strings.Count(text, "[")*len(text) > 8<<20 || pairsOfMarks(text) > 300*len(text)
+}
+
+// pairsOfMarks returns how often the library may compare two marks of a paragraph, when it looks for the start of
+// emphasis, or for the end of a link, a tag or code.
+func pairsOfMarks(text string) (pairs int) {
+	isLetter := func(line string, i int) bool {
+		return i >= 0 && i < len(line) && line[i] < utf8.RuneSelf && util.IsAlphaNumeric(line[i])
+	}
+	marks := 0
+	for line := range strings.Lines(text) {
+		if strings.Trim(line, " \t\r\n") == "" {
+			marks = 0
+		}
+		for i := range len(line) {
+			switch c := line[i]; {
+			case c == '_' && isLetter(line, i-1) && isLetter(line, i+1):
+			case c == '(' && i > 0 && line[i-1] == ']':
+				pairs += (len(line) - i) / 4
+			case c == '[', c == '<', strings.IndexByte("*_~`", c) >= 0 && (i == 0 || line[i-1] != c):
+				pairs, marks = pairs+marks, marks+1
+			}
+		}
+	}
+	return pairs
 }
 
 // HTML returns a description as HTML that is safe in a page. A single paragraph has no element around it.

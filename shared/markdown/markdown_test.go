@@ -59,3 +59,16 @@ func TestTextThatWouldGrowStaysText(t *testing.T) {
 		t.Errorf("full rows: got %.50q, want a table", got)
 	}
 }
+
+func TestParagraphFullOfMarksStaysText(t *testing.T) {
+	for _, marks := range []string{"*a_ ", "[a](", "<!--a", "~a* "} {
+		if !IsCostly(strings.Repeat(marks, 12_000)) {
+			t.Errorf("%q 12,000 times is converted, want it shown as text", marks)
+		}
+	}
+	for _, usual := range []string{"Some *marks* in a [paragraph](https://a.example).\n\n", "| e_min | **12.5** | flux |\n"} {
+		if IsCostly(strings.Repeat(usual, 120)) {
+			t.Errorf("%q 120 times is shown as text, want it converted", usual)
+		}
+	}
+}

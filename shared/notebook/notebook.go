@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"consort/shared/usertext"
 )
@@ -44,6 +45,26 @@ type Output struct {
 	Data      Forms
 }
 
+// UnmarshalJSON implements json.Unmarshaler.
+func (c *Cell) UnmarshalJSON(data []byte) error {
+	type fields Cell
+	return unmarshalObject(data, (*fields)(c))
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (o *Output) UnmarshalJSON(data []byte) error {
+	type fields Output
+	return unmarshalObject(data, (*fields)(o))
+}
+
+// unmarshalObject ends the reading at any other value. Else each would take the memory of an object.
+func unmarshalObject(data []byte, into any) error {
+	if data[0] != '{' {
+		return errors.New("a cell or an output is not an object")
+	}
+	return json.Unmarshal(data, into)
+}
+
 // Forms has one value in several forms, by media type.
 type Forms map[string]Text
 
@@ -62,9 +83,25 @@ func (t *Text) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
+const maxObjects, maxCommas = 200_000, 2_000_000
+
+func count(data []byte, c byte) int { return bytes.Count(data, []byte{c}) }
+
+// Memory returns at least how many bytes Parse needs.
+func Memory(data []byte) int {
+	objects, commas, text := count(data, '{'), count(data, ','), 3*len(data)
+	if objects > maxObjects || commas > maxCommas {
+		return 0
+	}
+	if !utf8.Valid(data) { // a byte can become a character of three
+		text *= 3
+	}
+	return text + 400*objects + 36*commas + 80*min(count(data, ':'), objects+commas)
+}
+
 // Parse reads a notebook.
 func Parse(data []byte) (*Notebook, error) {
-	if bytes.Count(data, []byte("{")) > 200_000 || bytes.Count(data, []byte(",")) > 2_000_000 {
+	if count(data, '{') > maxObjects || count(data, ',') > maxCommas {
 		return nil, ErrTooLarge
 	}
 	if usertext.Mark(data) != "" {

@@ -8,6 +8,7 @@ package returned
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -71,16 +73,21 @@ type Value struct {
 type Set struct {
 	Values []Value
 	Notes  []string // for the user: what was left out or is in doubt
+
+	Hold *meter.Hold // counts the memory of Read; may be nil
 }
 
-// Read adds the values in the file of an output. It returns only errors of file itself.
+// Read adds the values in the file of an output. It returns only errors of file itself, and of Hold.
 func (s *Set) Read(d *definition.Definition, output string, file io.Reader) error {
 	data, err := io.ReadAll(io.LimitReader(file, maxFile+1))
 	if err != nil {
 		return err
 	}
 
-	found, err := parse(data)
+	found, err := parse(data, s.Hold)
+	if err := s.Hold.Err(); err != nil {
+		return err
+	}
 	if err == nil {
 		err = check(slices.Concat(s.Values, found.Values))
 	}
@@ -113,11 +120,12 @@ func (s *Set) notef(format string, args ...any) {
 
 func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-func parse(data []byte) (*Set, error) {
+func parse(data []byte, hold *meter.Hold) (*Set, error) {
 	in, err := table.Unpack(bufio.NewReader(bytes.NewReader(data)))
 	if err == nil && len(data) <= maxFile {
 		data, err = io.ReadAll(io.LimitReader(in, maxFile+1))
 	}
+	err = cmp.Or(err, hold.Add(20*len(data)))
 	switch text := strings.TrimSpace(usertext.Decode(data)); {
 	case err != nil:
 		return nil, err
@@ -129,7 +137,7 @@ func parse(data []byte) (*Set, error) {
 	case text[0] == '{' || startsList.MatchString(text):
 		return parseJSON(text)
 	}
-	return parseTable(data)
+	return parseTable(data, hold)
 }
 
 // check tests the names and the limits.

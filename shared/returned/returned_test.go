@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"consort/shared/definition"
+	"consort/shared/testenv"
 )
 
 var declared = &definition.Definition{Outputs: []definition.Output{
@@ -98,14 +99,17 @@ func FuzzRead(f *testing.F) {
 	f.Add(`{"a": NaN, "b": [1], "c": "\u0000inf"}`)
 	f.Add("a,b\n1D3,\xff\n")
 	f.Fuzz(func(t *testing.T, file string) {
-		s := read(t, file)
-		if text := s.summary() + strings.Join(s.Notes, ""); !utf8.ValidString(text) {
-			t.Errorf("%q is not UTF-8", text)
-		}
-		for _, v := range s.Values {
-			if v.Type != Text && !json.Valid([]byte(v.Text)) && !strings.Contains("NaN +Inf -Inf", v.Text) {
-				t.Errorf("%+v is not as in JSON", v)
+		// A cell of FITS can claim 16 MiB.
+		testenv.CheckAllocations(t, 32<<20+3000*len(file), func() {
+			s := read(t, file)
+			if text := s.summary() + strings.Join(s.Notes, ""); !utf8.ValidString(text) {
+				t.Errorf("%q is not UTF-8", text)
 			}
-		}
+			for _, v := range s.Values {
+				if v.Type != Text && !json.Valid([]byte(v.Text)) && !strings.Contains("NaN +Inf -Inf", v.Text) {
+					t.Errorf("%+v is not as in JSON", v)
+				}
+			}
+		})
 	})
 }

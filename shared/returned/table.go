@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/meter"
 	"consort/shared/table"
 	"consort/shared/usertext"
 	"consort/shared/value"
@@ -20,8 +21,8 @@ var (
 	decimalComma = regexp.MustCompile(`^[-+]?\d*,\d+([eE][-+]?\d+)?$`)
 )
 
-func parseTable(data []byte) (*Set, error) {
-	r, err := table.NewReader(bytes.NewReader(data), table.Options{Header: true})
+func parseTable(data []byte, hold *meter.Hold) (*Set, error) {
+	r, err := table.NewReader(bytes.NewReader(data), table.Options{Header: true, Hold: hold})
 	if errors.Is(err, table.ErrFormat) {
 		return nil, errors.New("the file is neither JSON nor a table; supported: JSON, CSV, TSV, ECSV, VOTable, FITS")
 	} else if err != nil {

@@ -6,15 +6,20 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"consort/shared/meter"
 )
 
 // ecsvStart begins the files of Astropy's format ECSV, which describes the columns in comments, in YAML.
 const ecsvStart = "# %ECSV"
 
+// maxECSVTree is the most bytes that the header may need as a tree. A real one of the largest size needs half of it.
+const maxECSVTree = 128 << 20
+
 var errECSVNames = errors.New("the names of the columns are not those of the ECSV header")
 
 // parseECSV returns the columns and the separator that the comments of an ECSV file declare.
-func parseECSV(comments []string) ([]Column, string, error) {
+func parseECSV(comments []string, hold *meter.Hold) ([]Column, string, error) {
 	var text strings.Builder
 	for _, line := range comments[min(1, len(comments)):] {
 		text.WriteByte('\n') // keeps the numbers of lines in errors
@@ -22,9 +27,17 @@ func parseECSV(comments []string) ([]Column, string, error) {
 			text.WriteString(strings.TrimPrefix(line[1:], " "))
 		}
 	}
+	source := []byte(text.String())
+	memory := meter.YAMLMemory(source)
+	if memory > maxECSVTree {
+		return nil, "", fmt.Errorf("the ECSV header needs more than %d bytes of memory", maxECSVTree)
+	}
+	if err := hold.Add(memory); err != nil {
+		return nil, "", err
+	}
 	// A tree of nodes takes linear time. For a struct or a map, the library compares each key with all others.
 	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text.String()), &document); err != nil {
+	if err := yaml.Unmarshal(source, &document); err != nil {
 		return nil, "", fmt.Errorf("ECSV header: %w", err)
 	}
 	header := new(yaml.Node)
@@ -34,6 +47,9 @@ func parseECSV(comments []string) ([]Column, string, error) {
 
 	var columns []Column
 	for _, c := range member(header, "datatype").Content {
+		if len(columns) == maxColumns {
+			return nil, "", errManyColumns
+		}
 		datatype := member(c, "datatype").Value
 		isNumber := strings.Contains(datatype, "int") || strings.HasPrefix(datatype, "float")
 		columns = append(columns, Column{

@@ -8,11 +8,9 @@ import (
 	"strings"
 
 	"consort/shared/fits"
+	"consort/shared/meter"
 	"consort/shared/votable"
 )
-
-// maxFITSRow is the number of bytes of the cells of a row. Columns can share bytes, so the file does not limit them.
-const maxFITSRow = 16 << 20
 
 // datatypes has the datatype for each code of TFORMn in a binary table.
 var datatypes = map[byte]votable.Datatype{
@@ -34,8 +32,10 @@ type fitsTable struct {
 	width, rows int64
 	maxCell     int64 // bytes; 0: cells are whole
 
-	row  int64 // the next one, from 0
-	size int64 // bytes read of this row
+	row  int64           // the next one, from 0
+	size int64           // bytes read of this row
+	text int             // bytes of its cells so far
+	need func(int) error // counts memory
 }
 
 type fitsColumn struct {
@@ -46,9 +46,9 @@ type fitsColumn struct {
 
 // NewFITSReader returns a reader of one HDU, for callers that find HDUs themselves. Of each cell it reads at most
 // maxCell bytes, a multiple of 16; the text of a longer cell ends with "…". With 0, cells are whole.
-func NewFITSReader(h *fits.Header, data io.ReaderAt, maxCell int64) (*Reader, error) {
+func NewFITSReader(h *fits.Header, data io.ReaderAt, maxCell int64, hold *meter.Hold) (*Reader, error) {
 	r := &Reader{Format: FITS}
-	t := &fitsTable{header: h, data: data, maxCell: maxCell}
+	t := &fitsTable{header: h, data: data, maxCell: maxCell, need: hold.Peak()}
 	r.source = t
 	return r, t.describe(r)
 }
@@ -107,7 +107,7 @@ func (t *fitsTable) next() ([]string, int64, error) {
 	if t.row >= t.rows {
 		return nil, 0, io.EOF
 	}
-	t.size = 0
+	t.size, t.text = 0, 0
 	cells := make([]string, len(t.columns))
 	for i := range cells {
 		var err error
@@ -136,11 +136,17 @@ func (t *fitsTable) cell(c *fitsColumn) (string, error) {
 		return "", err
 	}
 
+	if err := t.need(t.text + c.Memory(int64(len(data)))); err != nil {
+		return "", err
+	}
 	var text string
 	if t.header.IsTextTable() {
 		text = c.textCell(data)
 	} else {
 		text = c.Text(data, length)
+	}
+	if t.text += len(text); len(text) > votable.MaxCellText || t.text > votable.MaxRowText {
+		return "", votable.ErrLongRow
 	}
 	// A text that is shorter than its data has ended before the padding.
 	if int64(len(data)) < size && (c.Datatype != votable.Char || len(text) >= len(data)-1) {
@@ -150,8 +156,11 @@ func (t *fitsTable) cell(c *fitsColumn) (string, error) {
 }
 
 func (t *fitsTable) read(offset, size int64) ([]byte, error) {
-	if t.size += size; t.size > maxFITSRow {
-		return nil, fmt.Errorf("a row is longer than %d bytes", maxFITSRow)
+	if t.size += size; t.size > maxRow {
+		return nil, errLongRow
+	}
+	if err := t.need(t.text + int(size)); err != nil {
+		return nil, err
 	}
 	data := make([]byte, size)
 	if size == 0 {

@@ -2,7 +2,6 @@ package table
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 
@@ -25,6 +24,8 @@ type fitsFile struct {
 	data  *forwardReader
 	table *fitsTable
 
+	needHeader, needBuffer, needRow func(int) error // count memory
+
 	skipped []string
 }
 
@@ -39,7 +40,7 @@ func (f *fitsFile) nextTable(r *Reader) error {
 	for {
 		h, err := f.nextHDU()
 		if err == nil && h.IsTable() {
-			f.table = &fitsTable{header: h, data: f.data}
+			f.table = &fitsTable{header: h, data: f.data, need: f.needRow}
 			if err = f.table.describe(r); err == nil {
 				return nil
 			}
@@ -72,25 +73,51 @@ func (f *fitsFile) nextHDU() (*fits.Header, error) {
 	}
 
 	f.hdu++
-	h, err := fits.ReadHeader(f.in, maxFITSHeader)
+	h, err := ReadFITSHeader(f.in, maxFITSHeader, f.needHeader)
 	if err != nil {
 		return nil, err
 	}
 	f.size, err = h.DataSize()
-	f.data = &forwardReader{in: io.LimitedReader{R: f.in, N: f.size}}
+	f.data = &forwardReader{in: io.LimitedReader{R: f.in, N: f.size}, need: f.needBuffer}
 	return h, err
+}
+
+// ReadFITSHeader is fits.ReadHeader that tells need how much memory the cards have so far.
+func ReadFITSHeader(in io.Reader, limit int64, need func(bytes int) error) (*fits.Header, error) {
+	return fits.ReadHeader(&headerReader{in: in, need: need}, limit)
+}
+
+type headerReader struct {
+	in    io.Reader
+	bytes int
+	need  func(int) error
+}
+
+// Read implements io.Reader.
+func (r *headerReader) Read(p []byte) (int, error) {
+	r.bytes += len(p)
+	if err := r.need(8 * r.bytes); err != nil {
+		return 0, err
+	}
+	return r.in.Read(p)
 }
 
 // forwardReader reads a stream at any offset that was not released.
 type forwardReader struct {
 	in     io.LimitedReader
 	start  int64 // offset of buffer
-	buffer bytes.Buffer
+	buffer []byte
+	need   func(int) error
 }
 
 // release frees the bytes before an offset.
 func (r *forwardReader) release(offset int64) {
-	r.start += int64(len(r.buffer.Next(int(min(offset-r.start, int64(r.buffer.Len()))))))
+	n := min(offset-r.start, int64(len(r.buffer)))
+	if r.start += n; n == int64(len(r.buffer)) {
+		r.buffer = r.buffer[:0]
+	} else {
+		r.buffer = r.buffer[n:]
+	}
 }
 
 // ReadAt implements io.ReaderAt.
@@ -102,10 +129,19 @@ func (r *forwardReader) ReadAt(p []byte, offset int64) (int, error) {
 	case end > maxBuffered:
 		return 0, fmt.Errorf("%w: a table with arrays of variable length may have %d bytes", ErrUnsupported, maxBuffered)
 	}
-	if missing := end - int64(r.buffer.Len()); missing > 0 {
-		if _, err := io.CopyN(&r.buffer, &r.in, missing); err != nil {
+	for have := len(r.buffer); int64(have) < end; have = len(r.buffer) {
+		n := min(int(end)-have, 1<<20) // the file may end long before
+		if have+n > cap(r.buffer) {
+			size := min(max(2*have, have+n), maxBuffered)
+			if err := r.need(size + have); err != nil {
+				return 0, err
+			}
+			r.buffer = append(make([]byte, 0, size), r.buffer...)
+		}
+		got, err := io.ReadFull(&r.in, r.buffer[have:have+n])
+		if r.buffer = r.buffer[:have+got]; err != nil {
 			return 0, err
 		}
 	}
-	return copy(p, r.buffer.Bytes()[offset-r.start:]), nil
+	return copy(p, r.buffer[offset-r.start:]), nil
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"consort/shared/meter"
 )
 
 var (
@@ -17,12 +19,12 @@ var (
 
 // NewFixedReader reads a text whose columns have fixed places, so that cells can be empty or have blanks. The Format of
 // the reader is Ruled or Aligned.
-func NewFixedReader(file io.Reader) (*Reader, error) {
+func NewFixedReader(file io.Reader, hold *meter.Hold) (*Reader, error) {
 	in, err := Unpack(bufio.NewReader(file))
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{source: &fixedFile{lines: NewLines(in)}}
+	r := &Reader{source: &fixedFile{lines: newLines(in, hold)}}
 	if err := r.NextTable(); err != nil {
 		return nil, err
 	}
@@ -135,7 +137,7 @@ func findHeader(head []string) (header []string, first int) {
 }
 
 func hasNumber(line string) bool {
-	return slices.ContainsFunc(strings.Fields(strings.ReplaceAll(line, "|", " ")), isNumber)
+	return slices.ContainsFunc(collect(strings.FieldsSeq(strings.ReplaceAll(line, "|", " "))), isNumber)
 }
 
 // readHeader sets the columns, and returns the number of lines before the rows.
@@ -198,6 +200,9 @@ func filledSpans(lines []string) (spans []span) {
 		}
 	}
 	for i, is := range filled {
+		if len(spans) > maxColumns {
+			break
+		}
 		if is && (i == 0 || !filled[i-1]) {
 			spans = append(spans, span{start: i})
 		}
@@ -221,7 +226,7 @@ func (f *fixedFile) cut(line string) (cells []string, ok bool) {
 		if trimmed := strings.TrimSpace(line); f.separator == "|" && strings.HasPrefix(trimmed, "|") {
 			line = strings.TrimSuffix(trimmed[1:], "|")
 		}
-		for cell := range strings.SplitSeq(line, f.separator) {
+		for _, cell := range collect(strings.SplitSeq(line, f.separator)) {
 			cells = append(cells, strings.TrimSpace(cell))
 		}
 		return cells, true
@@ -238,7 +243,7 @@ func (f *fixedFile) cut(line string) (cells []string, ok bool) {
 	if f.isMRT || fits && part(end, len(text)) == "" {
 		return cells, true
 	}
-	words := strings.Fields(line) // a value that is too wide shifts those after it
+	words := collect(strings.FieldsSeq(line)) // a value that is too wide shifts those after it
 	return words, len(words) == len(f.spans)
 }
 

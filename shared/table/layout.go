@@ -86,6 +86,7 @@ func sample(lines *Lines, separator byte) []record {
 		if err != nil {
 			break
 		}
+		size += lines.size(at+1, r.lines-1)
 		if at += r.lines; !r.isEmpty() {
 			records, width = append(records, r), max(width, len(r.cells))
 		}

@@ -3,6 +3,7 @@ package table
 import (
 	"fmt"
 	"io"
+	"iter"
 	"strings"
 )
 
@@ -32,6 +33,7 @@ type splitter struct {
 
 	at   int    // the current line, for Lines.peek
 	rest string // of that line
+	more int    // bytes of the lines after the first
 }
 
 // split returns the record that begins at a line which the caller has peeked at.
@@ -116,6 +118,9 @@ func (s *splitter) quoted(before int) (string, bool, error) {
 			} else if !found {
 				return "", false, s.lines.err
 			}
+			if after.more += len(after.rest) + lineBytes; after.more > maxRow {
+				return "", false, errLongRow
+			}
 		}
 	}
 	return "", false, fmt.Errorf("the quote in column %d is not closed", before+1)
@@ -130,9 +135,19 @@ func (s splitter) isCellEnd() bool {
 // isDitto reports whether the quote is a whole cell, in a line that has all cells of a row. At the end of a line, a
 // quote more often opens a text that begins with a line break; only TSV seldom has such texts.
 func (s *splitter) isDitto(before int) bool {
-	cells := strings.Split(s.rest, string(s.separator))
+	cells := collect(strings.SplitSeq(s.rest, string(s.separator)))
 	if s.separator == blanks {
-		cells = strings.Fields(s.rest)
+		cells = collect(strings.FieldsSeq(s.rest))
 	}
 	return cells[0] == `"` && before+len(cells) == s.width && (len(cells) > 1 || s.separator == '\t')
+}
+
+// collect returns cells, or enough of them to show that they are too many.
+func collect(all iter.Seq[string]) (cells []string) {
+	for cell := range all {
+		if cells = append(cells, cell); len(cells) > maxColumns {
+			break
+		}
+	}
+	return cells
 }

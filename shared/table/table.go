@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"consort/shared/meter"
 )
 
 var (
@@ -69,6 +71,9 @@ type Row struct {
 type Options struct {
 	// Header states that a text file has names of columns, even if they look like a row of numbers.
 	Header bool
+
+	// Hold counts the memory of the reader, and can stop it. The caller releases it. It may be nil.
+	Hold *meter.Hold
 }
 
 // Reader reads the tables of a file. Its fields describe the current table. It is not safe for concurrent use.
@@ -97,6 +102,9 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Hold != nil {
+		in = bufio.NewReaderSize(stoppable{in, o.Hold}, SniffBytes)
+	}
 	head, err := in.Peek(SniffBytes)
 	if err != nil && err != io.EOF {
 		return nil, err
@@ -105,14 +113,14 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 	r := &Reader{Format: Detect(head)}
 	switch r.Format {
 	case FITS:
-		r.source = &fitsFile{in: in, hdu: -1}
+		r.source = &fitsFile{in: in, hdu: -1, needHeader: o.Hold.Peak(), needBuffer: o.Hold.Peak(), needRow: o.Hold.Peak()}
 	case VOTable:
-		r.source = &votableFile{in: in}
+		r.source = &votableFile{in: in, hold: o.Hold}
 	case Text, ECSV:
 		if IsMarkup(head) {
 			return nil, ErrFormat
 		}
-		r.source = &textFile{lines: NewLines(in), options: o}
+		r.source = &textFile{lines: newLines(in, o.Hold), options: o}
 	default:
 		return nil, ErrFormat
 	}
@@ -122,6 +130,20 @@ func NewReader(file io.Reader, o Options) (*Reader, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// stoppable ends the reading of what is skipped, of which a small compressed file can have much.
+type stoppable struct {
+	in   io.Reader
+	hold *meter.Hold
+}
+
+// Read implements io.Reader.
+func (s stoppable) Read(p []byte) (int, error) {
+	if err := s.hold.Err(); err != nil {
+		return 0, err
+	}
+	return s.in.Read(p)
 }
 
 func noTable(notes []string) error {

@@ -3,6 +3,7 @@ package table_test
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"consort/shared/meter"
 	"consort/shared/table"
+	"consort/shared/testenv"
 )
 
 // read returns all tables as one text: names, rows with their lines, errors, and notes.
@@ -194,16 +197,79 @@ func FuzzReader(f *testing.F) {
 		f.Add(c.content)
 	}
 	f.Fuzz(func(t *testing.T, content string) {
-		r, err := table.NewReader(strings.NewReader(content), table.Options{})
-		for ; err == nil; err = r.NextTable() {
-			for range 1000 {
-				row, err := r.Next()
-				if err == nil && len(row.Cells) != len(r.Columns) {
-					t.Fatalf("row %d has %d cells for %d columns, and no error", row.Number, len(row.Cells), len(r.Columns))
-				}
-			}
+		// Each row may allocate, so only the memory for the first ones is limited. gzip multiplies by up to 1000.
+		limit := 4<<20 + 3000*len(content)
+		if strings.HasPrefix(content, table.GzipStart) || strings.HasPrefix(content, "SIMPLE") {
+			limit = meter.MaxMemory
 		}
+		testenv.CheckAllocations(t, limit, func() {
+			r, err := table.NewReader(strings.NewReader(content), table.Options{})
+			for ; err == nil; err = r.NextTable() {
+				checkFirstRows(t, r)
+			}
+			if r, err := table.NewFixedReader(strings.NewReader(content), nil); err == nil {
+				checkFirstRows(t, r)
+			}
+		})
 	})
+}
+
+func checkFirstRows(t *testing.T, r *table.Reader) {
+	for range 10 {
+		row, err := r.Next()
+		if err == nil && len(row.Cells) != len(r.Columns) {
+			t.Fatalf("row %d has %d cells for %d columns, and no error", row.Number, len(row.Cells), len(r.Columns))
+		}
+	}
+}
+
+// endless is a file that repeats a text without end.
+type endless struct {
+	text string
+	at   int
+}
+
+func (e *endless) Read(p []byte) (int, error) {
+	n := copy(p, e.text[e.at:])
+	e.at = (e.at + n) % len(e.text)
+	return n, nil
+}
+
+func TestEndlessRowsAndHeaders(t *testing.T) {
+	const vot, field = "<VOTABLE><TABLE>", `<FIELD datatype="char" arraysize="*"/>`
+	long := strings.Repeat("x", 1<<20)
+	for _, c := range []struct{ start, repeated, want string }{
+		{"a,b\n1,2\n", `"` + long + "\n" + long + `",`, "a row is longer"},
+		{vot + field + "<DATA><TABLEDATA><TR>", "<TD>" + long + "</TD>", "a row is longer"},
+		{vot, `<FIELD name="` + long + `"/>`, "tags and descriptions need more"},
+		{vot, "<a " + strings.Repeat(`xmlns:a="b" `, 50_000) + ">", "tags and descriptions need more"},
+		{vot + "<a ", strings.Repeat(`a="" `, 100), "more than 100000 attributes"},
+		{"# %ECSV 1.0\n# [" + strings.Repeat("?,", 400_000) + "]\n", "a\n", "ECSV header needs more"},
+	} {
+		hold := meter.NewHold(t.Context())
+		r, err := table.NewReader(io.MultiReader(strings.NewReader(c.start), &endless{text: c.repeated}),
+			table.Options{Hold: hold})
+		for err == nil {
+			_, err = r.Next()
+		}
+		if !strings.Contains(err.Error(), c.want) || hold.Bytes() > meter.MaxMemory/2 {
+			t.Errorf("%.30q: got %v with %d bytes, want %q with half of a request's memory", c.repeated, err, hold.Bytes(), c.want)
+		}
+	}
+}
+
+func TestSkippingEndsWithTheContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	file := io.MultiReader(strings.NewReader("<VOTABLE><TABLE><FIELD/><DATA><TABLEDATA>"), &endless{text: "<a/>"})
+	r, err := table.NewReader(file, table.Options{Hold: meter.NewHold(ctx)})
+	if err == nil {
+		cancel()
+		_, err = r.Next()
+	}
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the end of the context", err)
+	}
 }
 
 // TestECSVHeaderTakesLinearWork: for equal keys, the YAML library makes one error for each pair.

@@ -64,7 +64,7 @@ func (t *textFile) nextTable(r *Reader) error {
 	}
 	var declared []Column
 	if r.Format == ECSV {
-		if declared, separators, err = parseECSV(comments); err != nil {
+		if declared, separators, err = parseECSV(comments, t.options.Hold); err != nil {
 			return &Error{Line: 1, Err: err}
 		}
 	}
@@ -98,6 +98,9 @@ func (t *textFile) readComments() ([]string, error) {
 		case !ok || !isComment(line) && strings.TrimSpace(line) != "":
 			return comments, nil
 		case isComment(line):
+			if err := t.options.Hold.Add(len(line) + 40); err != nil {
+				return nil, err
+			}
 			comments = append(comments, strings.TrimLeft(line, " "))
 			if size += len(line); size > maxComments {
 				return nil, fmt.Errorf("the comments before the table are longer than %d bytes", maxComments)

@@ -6,19 +6,21 @@ import (
 	"io"
 	"strings"
 
+	"consort/shared/meter"
 	"consort/shared/votable"
 )
 
 // votableFile reads the tables of a VOTable.
 type votableFile struct {
 	in     io.Reader
+	hold   *meter.Hold
 	reader *votable.Reader // nil before the first table
 }
 
 func (v *votableFile) nextTable(r *Reader) error {
 	var err error
 	if v.reader == nil {
-		v.reader, err = votable.NewReader(v.in)
+		v.reader, err = votable.NewHeldReader(v.in, v.hold)
 	} else {
 		err = v.reader.NextTable()
 	}

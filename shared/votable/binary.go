@@ -2,6 +2,7 @@ package votable
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"math/big"
 	"strconv"
@@ -21,6 +22,27 @@ type Binary struct {
 	Scale, Zero float64
 }
 
+// Limits of numbers as text, which can be far longer than their bytes.
+const (
+	MaxCellText = 32 << 20 // bytes
+	MaxRowText  = 64 << 20
+)
+
+// ErrLongRow is returned for a row over these limits.
+var ErrLongRow = fmt.Errorf("as text, a row is longer than %d bytes, or a cell than %d", MaxRowText, MaxCellText)
+
+// Memory returns at least how many bytes Text needs for data of a size.
+func (b *Binary) Memory(size int64) int {
+	perByte := int64(8) // a bit, and a boolean or a float with its blank, have no more
+	switch {
+	case b.Datatype == Char || b.Datatype == UnicodeChar:
+		perByte = 3
+	case b.Scale != 0 && (b.Scale != 1 || b.Zero != 0):
+		perByte = 32
+	}
+	return int(size + 3*min(perByte*size, MaxCellText))
+}
+
 // bitsOf has the size of each datatype.
 var bitsOf = map[Datatype]int64{
 	Bit: 1, Boolean: 8, UnsignedByte: 8, Char: 8, Short: 16, UnicodeChar: 16, Int: 32, Float: 32, Long: 64, Double: 64,
@@ -31,7 +53,7 @@ var bitsOf = map[Datatype]int64{
 func (d Datatype) Size(n int64) int64 { return (bitsOf[d]*n + 7) / 8 }
 
 // Text returns n values as they would be in TABLEDATA: an array has spaces between its values. It ignores values that
-// are not completely in data.
+// are not completely in data, and ends after more than MaxCellText bytes.
 func (b *Binary) Text(data []byte, n int64) string {
 	switch b.Datatype {
 	case Char:
@@ -48,7 +70,7 @@ func (b *Binary) Text(data []byte, n int64) string {
 
 	size := int(b.Datatype.Size(1))
 	var text []byte
-	for isArray := n > 1; size > 0 && len(data) >= size && n > 0; {
+	for isArray := n > 1; size > 0 && len(data) >= size && n > 0 && len(text) <= MaxCellText; {
 		if len(text) > 0 {
 			text = append(text, ' ')
 		}
@@ -73,7 +95,7 @@ func utf16Text(data []byte) string {
 
 func bitText(data []byte, n int64) string {
 	var text []byte
-	for i := range min(n, 8*int64(len(data))) {
+	for i := range min(n, 8*int64(len(data)), MaxCellText+1) {
 		text = append(text, '0'+data[i/8]>>(7-i%8)&1)
 	}
 	return string(text)
@@ -122,7 +144,8 @@ func (b *Binary) appendInteger(dst []byte, v int64) []byte {
 		return dst
 	case b.Scale == 0 || b.Scale == 1 && b.Zero == 0:
 		return strconv.AppendInt(dst, v, 10)
-	case b.Scale == 1 && b.Zero == math.Trunc(b.Zero): // how FITS stores unsigned integers; a float64 would lose digits
+	case b.Scale == 1 && b.Zero == math.Trunc(b.Zero) && math.Abs(b.Zero) < 1e30:
+		// That is how FITS stores unsigned integers. A float64 would lose digits.
 		zero, _ := big.NewFloat(b.Zero).Int(nil)
 		return zero.Add(zero, big.NewInt(v)).Append(dst, 10)
 	}

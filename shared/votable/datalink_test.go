@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"consort/shared/testenv"
 	"consort/shared/votable"
 )
 
@@ -42,4 +43,16 @@ func TestDataLinkFile(t *testing.T) {
 			t.Errorf("%s: got %q and %v, want %q and %q", name, got, err, c.want, c.problem)
 		}
 	}
+}
+
+func FuzzDataLinkFile(f *testing.F) {
+	f.Add(linkTable([3]string{"https://a/p", "", "#preview"}, [3]string{"https://a/f", "", "#this"}))
+	f.Add(linkTable([3]string{"", "NotFoundFault", "#this"}))
+	f.Fuzz(func(t *testing.T, document string) {
+		testenv.CheckAllocations(t, 8<<20+1000*len(document), func() { // a binary cell can claim 4 MiB
+			if link, err := votable.DataLinkFile(strings.NewReader(document)); (link == "") == (err == nil) {
+				t.Errorf("got %q and %v, want a link or an error", link, err)
+			}
+		})
+	})
 }

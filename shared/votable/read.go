@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/shared/meter"
 	"consort/shared/usertext"
 	"consort/shared/xmltext"
 )
@@ -20,9 +21,19 @@ const (
 	maxToken   = 4 << 20 // bytes of one tag, one piece of text or one cell, because each is kept in memory
 	maxColumns = 10_000
 	maxInfos   = 20
+
+	maxKept       = 32 << 20 // bytes of the open tags, the columns and the problems together
+	maxAttributes = 100_000  // of one tag
+	tokenCopies   = 5        // in the decoder and in the text of a cell, which both grow
+	attributeSize = 150      // bytes of memory
 )
 
-var errLongText = fmt.Errorf("%w: a piece of text is longer than %d bytes", ErrDocument, maxToken)
+var (
+	errLongText   = fmt.Errorf("%w: a piece of text is longer than %d bytes", ErrDocument, maxToken)
+	errLongRow    = fmt.Errorf("%w: %w", ErrDocument, ErrLongRow)
+	errKept       = fmt.Errorf("%w: its tags and descriptions need more than %d bytes of memory", ErrDocument, maxKept)
+	errAttributes = fmt.Errorf("%w: a tag has more than %d attributes", ErrDocument, maxAttributes)
+)
 
 // Reader reads the tables of a document, row by row. It supports TABLEDATA, BINARY and BINARY2 of all versions.
 // The document may come from anybody: memory use is limited. It is not safe for concurrent use.
@@ -34,6 +45,10 @@ type Reader struct {
 	info     Info     // the open INFO
 	problems []Info
 	table    readTable
+
+	tagBytes     []int // for each open element, of its tag and those around it
+	problemBytes int
+	needKept     func(int) error // counts memory
 }
 
 // readTable is the table that a Reader is in.
@@ -48,12 +63,18 @@ type readTable struct {
 	stream *streamText
 	binary *binaryRows // nil for TABLEDATA
 	ended  bool
+	bytes  int // of the name and the columns
 }
 
 // NewReader reads up to the first row. Its errors wrap ErrDocument, or are those of r.
-func NewReader(r io.Reader) (*Reader, error) {
-	in := &tokenReader{Reader: bufio.NewReaderSize(usertext.NewReader(r), 32<<10)}
-	v := &Reader{in: in, xml: xml.NewDecoder(in)}
+func NewReader(r io.Reader) (*Reader, error) { return NewHeldReader(r, nil) }
+
+// NewHeldReader is NewReader for a reader that counts its memory. It also has the errors of hold.
+func NewHeldReader(r io.Reader, hold *meter.Hold) (*Reader, error) {
+	in := &tokenReader{
+		Reader: bufio.NewReaderSize(usertext.NewReader(r), 32<<10), needToken: hold.Peak(), needRow: hold.Peak(),
+	}
+	v := &Reader{in: in, xml: xml.NewDecoder(in), needKept: hold.Peak(), tagBytes: []int{0}}
 	v.xml.CharsetReader = func(name string, in io.Reader) (io.Reader, error) {
 		if _, err := usertext.XMLCharset(name, in); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrDocument, err)
@@ -139,11 +160,22 @@ func (v *Reader) token() (xml.Token, error) {
 		if len(v.open) == xmltext.MaxDepth {
 			return nil, fmt.Errorf("%w: %w", ErrDocument, xmltext.ErrDepth)
 		}
+		v.tagBytes = append(v.tagBytes, v.tagBytes[len(v.open)]+v.in.bytes+attributeSize*len(t.Attr))
 		v.open = append(v.open, t.Name.Local)
+		return token, v.countKept()
 	case xml.EndElement:
-		v.open = v.open[:len(v.open)-1]
+		v.open, v.tagBytes = v.open[:len(v.open)-1], v.tagBytes[:len(v.open)]
 	}
 	return token, nil
+}
+
+// countKept counts what stays in memory while rows are read. The decoder keeps the names and namespaces of open tags.
+func (v *Reader) countKept() error {
+	bytes := v.tagBytes[len(v.open)] + v.table.bytes + v.problemBytes
+	if bytes > maxKept {
+		return errKept
+	}
+	return v.needKept(bytes)
 }
 
 // readHead reads up to the first row of the next table, to the end of a table without rows, or to the end.
@@ -179,6 +211,7 @@ func (v *Reader) finishHeadElement(name string) {
 	switch fields := v.table.fields; {
 	case name == "DESCRIPTION" && v.open[len(v.open)-1] == "FIELD" && len(fields) > 0:
 		fields[len(fields)-1].Description = strings.TrimSpace(string(v.text))
+		v.table.bytes += len(v.text)
 	case name == "INFO" && len(v.problems) < maxInfos:
 		info := Info{Name: v.info.Name, Value: strings.ToUpper(v.info.Value), Text: strings.TrimSpace(string(v.text))}
 		if strings.EqualFold(info.Name, "Error") { // of Simple Cone Search, with the message as its value
@@ -187,7 +220,7 @@ func (v *Reader) finishHeadElement(name string) {
 			return
 		}
 		if info.Value == string(Failed) || info.Value == string(Overflow) {
-			v.problems = append(v.problems, info)
+			v.problems, v.problemBytes = append(v.problems, info), v.problemBytes+len(info.Text)
 		}
 	}
 }
@@ -210,9 +243,11 @@ func (v *Reader) readHeadElement(e *xml.StartElement) (bool, error) {
 		}
 		v.table.fields = append(v.table.fields, newField(e))
 		v.table.nulls = append(v.table.nulls, "")
+		v.table.bytes += v.in.bytes + 500
 	case "VALUES":
 		if n := len(v.open); v.open[n-2] == "FIELD" && len(v.table.nulls) > 0 {
 			v.table.nulls[len(v.table.nulls)-1] = strings.TrimSpace(attribute(e, "null"))
+			v.table.bytes += v.in.bytes
 		}
 	case "TABLEDATA":
 		return true, nil
@@ -262,7 +297,7 @@ func (v *Reader) openStream(e *xml.StartElement) error {
 // nextTextRow reads a TR element.
 func (v *Reader) nextTextRow() ([]string, error) {
 	row := make([]string, len(v.table.fields))
-	column := -1
+	column, bytes := -1, 0
 	for {
 		token, err := v.token()
 		if err != nil {
@@ -287,6 +322,12 @@ func (v *Reader) nextTextRow() ([]string, error) {
 		case xml.EndElement:
 			switch t.Name.Local {
 			case "TD":
+				if bytes += len(v.text); bytes > MaxRowText {
+					return nil, errLongRow
+				}
+				if err := v.in.needRow(bytes); err != nil {
+					return nil, err
+				}
 				if column < len(v.table.fields) {
 					v.finishCell(row, column)
 				} else if column < maxColumns {
@@ -307,7 +348,7 @@ func (v *Reader) addText(piece []byte) error {
 		return errLongText
 	}
 	v.text = append(v.text, piece...)
-	return nil
+	return v.in.needToken(tokenCopies * len(v.text))
 }
 
 func (v *Reader) finishCell(row []string, column int) {
@@ -330,6 +371,11 @@ type tokenReader struct {
 	*bufio.Reader
 	bytes       int // of the current token so far
 	streamLines int // line ends in STREAM elements, which the decoder has not read
+
+	attributes  int  // since the last "<"
+	afterEquals bool // a quote begins the value of an attribute
+
+	needToken, needRow func(int) error // count memory
 }
 
 // ReadByte implements io.ByteReader.
@@ -337,5 +383,20 @@ func (r *tokenReader) ReadByte() (byte, error) {
 	if r.bytes++; r.bytes > maxToken {
 		return 0, errLongText
 	}
-	return r.Reader.ReadByte()
+	if r.bytes%1024 == 0 {
+		if err := r.needToken(tokenCopies*r.bytes + attributeSize*r.attributes); err != nil {
+			return 0, err
+		}
+	}
+	c, err := r.Reader.ReadByte()
+	switch {
+	case c == '<':
+		r.attributes = 0
+	case r.afterEquals && (c == '"' || c == '\''):
+		if r.attributes++; r.attributes > maxAttributes {
+			return 0, errAttributes
+		}
+	}
+	r.afterEquals = c == '=' || r.afterEquals && c <= ' '
+	return c, err
 }

@@ -9,9 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"consort/shared/testenv"
 	"consort/shared/votable"
-	"github.com/google/go-cmp/cmp"
 )
 
 // readRows returns the rows of a document, and the error after them, if any.
@@ -166,18 +167,21 @@ func FuzzReader(f *testing.F) {
 	f.Add([]byte(tableOf(shortAndText, stream("BINARY2", 0, 0, 5, 0, 0, 0, 1, 'h'))))
 	f.Add([]byte(tableOf(arrays, stream("BINARY", 1, 2, 3, 4, 0xA0, 0x40))))
 	f.Fuzz(func(t *testing.T, document []byte) {
-		r, err := votable.NewReader(bytes.NewReader(document))
-		if err != nil {
-			return
-		}
-		for n := 0; ; n++ {
-			row, err := r.Next()
+		// A cell can claim 4 MiB, and each empty row has all columns.
+		testenv.CheckAllocations(t, 8<<20+1000*len(document)+len(document)*len(document), func() {
+			r, err := votable.NewReader(bytes.NewReader(document))
 			if err != nil {
 				return
 			}
-			if len(row) < len(r.Fields()) || n > len(document) {
-				t.Fatalf("row %d has %d cells for %d columns", n, len(row), len(r.Fields()))
+			for n := 0; ; n++ {
+				row, err := r.Next()
+				if err != nil {
+					return
+				}
+				if len(row) < len(r.Fields()) || n > len(document) {
+					t.Fatalf("row %d has %d cells for %d columns", n, len(row), len(r.Fields()))
+				}
 			}
-		}
+		})
 	})
 }

@@ -16,6 +16,9 @@ type binaryRows struct {
 	data    *bufio.Reader
 	columns []binaryColumn
 	flags   []byte // of BINARY2: a bit for each column, set if the cell has no value; nil for BINARY
+
+	text int             // bytes of the cells of this row so far
+	need func(int) error // counts memory
 }
 
 type binaryColumn struct {
@@ -25,7 +28,7 @@ type binaryColumn struct {
 }
 
 func newBinaryRows(in *streamText, fields []Field, nulls []string, hasFlags bool) (*binaryRows, error) {
-	b := &binaryRows{data: bufio.NewReader(base64.NewDecoder(base64.StdEncoding, in))}
+	b := &binaryRows{data: bufio.NewReader(base64.NewDecoder(base64.StdEncoding, in)), need: in.in.needRow}
 	for i, f := range fields {
 		if bitsOf[f.Datatype] == 0 {
 			return nil, fmt.Errorf("%w: column %.80q has the unknown datatype %.80q", ErrDocument, f.Name, f.Datatype)
@@ -75,10 +78,14 @@ func (b *binaryRows) next() ([]string, error) {
 
 	row := make([]string, len(b.columns))
 	size := int64(len(b.flags))
+	b.text = 0
 	for i := range b.columns {
 		text, n, err := b.cell(&b.columns[i])
 		if err != nil {
 			return nil, streamError(err, io.ErrUnexpectedEOF)
+		}
+		if b.text += len(text); len(text) > MaxCellText || b.text > MaxRowText {
+			return nil, errLongRow
 		}
 		if size += n; b.flags == nil || b.flags[i/8]>>(7-i%8)&1 == 0 {
 			row[i] = text
@@ -118,6 +125,9 @@ func (b *binaryRows) cell(c *binaryColumn) (string, int64, error) {
 	size := c.Datatype.Size(length)
 	if size > maxToken {
 		return "", 0, errLongText
+	}
+	if err := b.need(b.text + c.Memory(size)); err != nil {
+		return "", 0, err
 	}
 	data := make([]byte, size)
 	if _, err := io.ReadFull(b.data, data); err != nil {

@@ -89,9 +89,11 @@ func TestCellOfParameters(t *testing.T) {
 func FuzzFromNotebook(f *testing.F) {
 	f.Add("a: float = [1, 2e3]  # b\nc = r'''d'''; e = (\"f\",)")
 	f.Fuzz(func(t *testing.T, source string) {
-		if _, err := convert(source, "parameters"); err != nil {
-			t.Error(err)
-		}
+		testenv.CheckAllocations(t, 8<<20+5000*len(source), func() {
+			if _, err := convert(source, "parameters"); err != nil {
+				t.Error(err)
+			}
+		})
 	})
 }
 

@@ -38,7 +38,7 @@ func (h *Handlers) getDocument(c *fiber.Ctx) error {
 	defer f.Close()
 
 	var page bytes.Buffer
-	err = withDrawSlot(c, func(ctx context.Context) error {
+	err = withDrawTime(c, func(ctx context.Context) error {
 		return preview.WriteDocument(ctx, &page, previewFile(f), h.neighbours(ctx, j, pathOf(c, j)))
 	})
 	if err != nil {
@@ -71,13 +71,13 @@ func pathOf(c *fiber.Ctx, j *jobs.Job) string {
 
 // neighbours finds the pictures and style sheets of a document among the results of its job.
 func (h *Handlers) neighbours(ctx context.Context, j *jobs.Job, document string) preview.Neighbours {
-	return func(relative string, limit int64) ([]byte, string) {
+	return func(relative string, fits func(int64) bool) ([]byte, string) {
 		f := h.openByPath(ctx, j, path.Join(path.Dir(document), relative))
 		if f == nil {
 			return nil, ""
 		}
 		defer f.Close()
-		if f.Size > limit {
+		if !fits(f.Size) {
 			return nil, ""
 		}
 		data := make([]byte, f.Size)

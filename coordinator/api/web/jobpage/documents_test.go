@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"consort/coordinator/api/web/jobpage"
 	"consort/coordinator/coordtest"
@@ -100,7 +99,7 @@ func TestGalleryCountsAsPeopleDo(t *testing.T) {
 }
 
 func TestDrawingHasATimeLimit(t *testing.T) {
-	jobpage.BlockDrawing(t, 20*time.Millisecond)
+	jobpage.EndDrawing(t)
 	w := newJobWorld(t)
 	job, a := w.start("trial")
 	a.Commit(siteapi.Facts{}, coordtest.MainOutput("42"))

@@ -60,7 +60,7 @@ func (h *Handlers) sendDrawn(
 	var picture bytes.Buffer
 	if c.Get(fiber.HeaderIfNoneMatch) == etag {
 		c.Status(fiber.StatusNotModified)
-	} else if err := withDrawSlot(c, func(ctx context.Context) error {
+	} else if err := withDrawTime(c, func(ctx context.Context) error {
 		return draw(ctx, &picture, previewFile(f), hdu)
 	}); err != nil {
 		return err

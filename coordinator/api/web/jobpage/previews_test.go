@@ -92,7 +92,7 @@ func waitForPreviews(t *testing.T, wanted bool) {
 	stacks := make([]byte, 4<<20)
 	coordtest.WaitFor(t, fmt.Sprintf("work on previews: %t", wanted), func() bool {
 		all := string(stacks[:runtime.Stack(stacks, true)])
-		return strings.Contains(all, "jobpage.makePreview(") == wanted
+		return strings.Contains(all, "jobpage.blockedPreview(") == wanted
 	})
 }
 

@@ -268,7 +268,7 @@ func (v *jobView) preview(
 	defer f.Close()
 	limited, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	made, err := makePreview(limited, f, rows)
+	made, err := makePreview(limited, previewFile(f), rows)
 	if err != nil {
 		return v.previewError(ctx, err)
 	}

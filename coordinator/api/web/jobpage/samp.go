@@ -71,7 +71,7 @@ func (v *jobView) addSending(r *resultView, size int64) {
 // sendAsVOTable answers with a table of text as a VOTable, and closes the file.
 func sendAsVOTable(c *fiber.Ctx, f *jobs.File) error {
 	var conversion *preview.Conversion
-	err := withDrawSlot(c, func(ctx context.Context) (err error) {
+	err := withDrawTime(c, func(ctx context.Context) (err error) {
 		conversion, err = preview.NewConversion(ctx, previewFile(f))
 		return err
 	})
@@ -80,7 +80,7 @@ func sendAsVOTable(c *fiber.Ctx, f *jobs.File) error {
 	}
 	var memory *response.Reservation
 	if err == nil {
-		memory, err = response.ReserveMemory(c, response.StreamMemory)
+		memory, err = response.ReserveMemory(c, response.StreamMemory+conversion.Memory)
 	}
 	if err != nil || c.Method() == fiber.MethodHead {
 		defer f.Close()
