@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/url"
@@ -66,7 +67,14 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 		return err
 	}
 
-	table, err := h.sweepTable(c, sheet, rows, stack)
+	ctx, stop := request.ClientContext(c)
+	isStreamed := false
+	defer func() {
+		if !isStreamed {
+			stop()
+		}
+	}()
+	table, err := h.sweepTable(ctx, c, sheet, rows, stack)
 	if err != nil {
 		return err
 	}
@@ -77,18 +85,22 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 	if file.Codes, err = datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c)); err != nil {
 		return err
 	}
-	memory, err := response.ReserveMemory(c, response.StreamMemory)
+	memory, err := response.ReserveMemory(c, response.StreamMemory+file.Memory())
 	if err != nil {
 		return err
 	}
 	describeDownload(c, sheet, stack, format.Name, file.Notes)
-	return memory.StreamWhole(c, format.ContentType, file.Write)
+	isStreamed = c.Method() != fiber.MethodHead
+	return memory.StreamWhole(c, format.ContentType, func(w io.Writer) error {
+		defer stop()
+		return file.Write(w)
+	})
 }
 
-func (h *Handlers) sweepTable(c *fiber.Ctx, sheet *sweeps.Sheet, rows []int, stack string) (*export.Table, error) {
+func (h *Handlers) sweepTable(
+	ctx context.Context, c *fiber.Ctx, sheet *sweeps.Sheet, rows []int, stack string,
+) (*export.Table, error) {
 	if stack != "" {
-		ctx, stop := request.ClientContext(c)
-		defer stop()
 		return export.Stack(ctx, h.Jobs, request.Principal(c), sheet, rows, stack)
 	}
 	list := request.Base(c) + request.EscapePath("rest", sheet.Record.Definition) + "/"

@@ -24,6 +24,7 @@ type column struct {
 	found   returned.Type // fits all cells; "" while all were empty
 	filled  int64         // cells that are not empty
 	width   int           // of the longest cell in FITS
+	bytes   int64         // of all cells in FITS, without padding
 	formula bool          // a spreadsheet would compute a cell
 	lines   bool          // a cell has a line break
 	control bool          // a cell has a character that XML does not allow
@@ -85,6 +86,7 @@ func (c *column) observeText(text string) {
 		c.lines = c.lines || strings.ContainsFunc(text, isLineBreak)
 		c.control = c.control || !xmltext.Legal(text)
 	}
+	c.bytes += int64(width)
 	c.width, c.formula = max(c.width, width), c.formula || usertext.IsFormula(text)
 }
 

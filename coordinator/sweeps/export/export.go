@@ -19,6 +19,8 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/datalink"
+	"consort/shared/config"
+	"consort/shared/meter"
 	"consort/shared/votable"
 )
 
@@ -30,6 +32,8 @@ type Table struct {
 	// rows calls visit for each row, with cells as a returned.Value has them. visit must not keep the slice.
 	rows  func(visit func(cells []string) error) error
 	notes []string
+
+	memory int // bytes that the second pass needs
 }
 
 // Format is a format of tables.
@@ -95,12 +99,18 @@ type File struct {
 	format  *Format
 	columns []column // those of the table, and then those with units
 	units   []string // the cells of the columns with units, which are the same in each row
+
+	rowMemory int
 }
 
 // In returns the table in a format.
 func (t *Table) In(format *Format) (*File, error) {
 	f := &File{table: t, format: format, columns: slices.Clone(t.columns), Notes: slices.Clone(t.notes)}
 	f.placeUnits()
+	if size := int64(len(strings.Join(f.units, ""))); size > int64(100*len(f.units)) && size*t.length > freeSize {
+		return nil, meter.Limitf("the units of the columns are in each row, and have more than %s; select fewer rows",
+			config.Size(freeSize))
+	}
 	f.chooseNames()
 	f.note("the whole numbers in %s are text, because they need more than 64 bits", (*column).isTooWide)
 	if err := format.prepare(f); err != nil {
@@ -111,6 +121,9 @@ func (t *Table) In(format *Format) (*File, error) {
 	}
 	return f, nil
 }
+
+// Memory returns how many bytes Write needs, besides small buffers.
+func (f *File) Memory() int64 { return int64(f.table.memory + f.rowMemory) }
 
 // Write writes the file. It fails only if w does, or if the files of a stack can no longer be read.
 func (f *File) Write(w io.Writer) error {

@@ -3,6 +3,7 @@ package export_test
 import (
 	"archive/zip"
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -167,6 +168,29 @@ func TestStack(t *testing.T) {
 		"only some tables have columns row (in 1 of 2), z (in 1 of 2)", "row to row_2", "apostrophe")
 	s.WantWords(s.get(http.StatusBadRequest, "table?stack=catalogue").Text(), "row f", "line 4")
 	s.WantWords(s.get(http.StatusNotFound, "table?stack=catalogue&where=row=e").Text(), "not completed: row e")
+}
+
+func TestStackOfCompressedFilesIsLimited(t *testing.T) {
+	t.Parallel()
+	packed := func(text string) []coordtest.Output {
+		var file bytes.Buffer
+		z := gzip.NewWriter(&file)
+		if _, err := z.Write([]byte(text)); err != nil || z.Close() != nil {
+			t.Fatal(err)
+		}
+		return catalogue(file.String())
+	}
+	s := runSweep(t,
+		row{"wide", "1", "{}", catalogue(strings.Repeat("x,", 1000) + "x\n")},
+		row{"long", "2", "{}", packed("a\n" + strings.Repeat("1\n", 100_000))},
+		row{"padded", "3", "{}", packed("a\n" + strings.Repeat("b", 100_000) + strings.Repeat("\nc", 20_000))})
+
+	const limit = http.StatusRequestEntityTooLarge
+	s.WantWords(s.get(limit, "table?stack=catalogue&where=guess<3").Text(), "with row long", "64 MiB and 100 times")
+	s.WantWords(s.get(limit, "table?stack=catalogue&where=guess=3&format=fits").Text(), "column a", "100000 bytes")
+	if got := strings.Count(s.get(http.StatusOK, "table?stack=catalogue&where=guess=3").Text(), "\n"); got != 20_002 {
+		t.Errorf("as CSV: got %d lines, want 20002", got)
+	}
 }
 
 func TestResults(t *testing.T) {

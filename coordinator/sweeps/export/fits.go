@@ -9,13 +9,21 @@ import (
 	"strings"
 
 	"consort/coordinator/command"
+	"consort/shared/config"
 	"consort/shared/fits"
+	"consort/shared/meter"
 	"consort/shared/returned"
 )
 
 const (
 	maxFITSColumns = 999
-	maxCardText    = 68 // characters of a string in one card
+	maxFITSRow     = 16 << 20 // bytes
+
+	// All cells of a column are as wide as the longest. Above freeFITS bytes, that may not multiply a table by more.
+	freeFITS   = 1 << 30
+	maxPadding = 20
+
+	maxCardText = 68 // characters of a string in one card
 
 	// fitsNull is an empty cell in a column of whole numbers.
 	fitsNull = math.MinInt64
@@ -31,11 +39,34 @@ func prepareFITS(f *File) error {
 		return fmt.Errorf("%w: the table has %d columns, and FITS allows %d; choose another format", command.ErrInvalid,
 			len(f.columns), maxFITSColumns)
 	}
+	if err := f.checkPadding(); err != nil {
+		return err
+	}
 	f.note(`FITS has only ASCII, so other characters in %s are written as escapes, such as \u00e9`,
 		func(c *column) bool { return c.isText() && c.unicode })
 	f.note("numbers in %s are rounded to 64 bits; the other formats have all digits",
 		func(c *column) bool { return c.kind() == returned.Number && c.inexact })
 	f.note("true and false in %s are 1 and 0, because some cells are empty", f.isFlagWithGaps)
+	return nil
+}
+
+func (f *File) checkPadding() error {
+	var width, content int64
+	var widest *column
+	most := 0
+	for i := range f.columns {
+		c := &f.columns[i]
+		_, size := f.fitsForm(c)
+		if width, content = width+int64(size), content+c.bytes+cellSize*f.table.length; size > most {
+			widest, most = c, size
+		}
+	}
+	if width > maxFITSRow || width*f.table.length > max(freeFITS, maxPadding*content) {
+		return meter.Limitf("FITS makes each cell of column %.70s as long as the longest, which has %d bytes; the limit "+
+			"is %s for a row, and for the file %s or %d times its content; choose another format",
+			widest.name, most, config.Size(maxFITSRow), config.Size(freeFITS), maxPadding)
+	}
+	f.rowMemory = 2 * int(width)
 	return nil
 }
 

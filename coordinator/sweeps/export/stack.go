@@ -16,6 +16,8 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/shared/config"
+	"consort/shared/meter"
 	"consort/shared/returned"
 	"consort/shared/table"
 	"consort/shared/value"
@@ -25,6 +27,19 @@ import (
 const (
 	maxColumns   = 2000
 	maxFileNotes = 3
+	maxDescribed = 4 << 20 // bytes of the names, units and descriptions of all columns
+
+	// The size of a stack is that of its cells, with cellSize for each. Compression and missing columns can make it far
+	// larger than the files.
+	cellSize  = 8
+	freeSize  = 64 << 20
+	maxGrowth = 100 // for each byte of the files
+)
+
+var (
+	errColumns   = fmt.Errorf("the tables have more than %d different columns", maxColumns)
+	errDescribed = fmt.Errorf("the names, units and descriptions of the columns have more than %s, or %s for one",
+		config.Size(maxDescribed), config.Size(maxDescribed/4))
 )
 
 var ucdPattern = regexp.MustCompile(`^[\w.:;-]+$`)
@@ -33,6 +48,7 @@ var ucdPattern = regexp.MustCompile(`^[\w.:;-]+$`)
 type stack struct {
 	Table
 	ctx    context.Context
+	hold   *meter.Hold // of the reader, in the first pass
 	jobs   *jobs.Service
 	result string
 	parts  []part
@@ -41,14 +57,19 @@ type stack struct {
 	origins   []origin          // of each column
 	tables    int               // parts that have rows
 	fileNotes []fileNote
+
+	described     int
+	text, maxSize int64 // bytes in all cells, and the limit of the size
 }
 
 // part is the table of one row.
 type part struct {
 	row    string
-	job    *jobs.Job
+	job    *jobs.Job // only what opens its results
 	output *command.Output
 }
+
+const partMemory = 1 << 10
 
 // columnKey identifies a column among all files. One file can have a name several times.
 type columnKey struct {
@@ -71,6 +92,7 @@ type fileNote struct {
 
 // Stack returns the tables that some rows have as a result, one below the other, with the column row. Columns are
 // matched by their names. It reads all files, and fails if one is no table, or if the units of a column differ.
+// Both passes end with ctx.
 func Stack(
 	ctx context.Context, service *jobs.Service, p auth.Principal, sheet *sweeps.Sheet, rows []int, result string,
 ) (*Table, error) {
@@ -81,12 +103,17 @@ func Stack(
 	s := &stack{
 		Table: Table{name: result, columns: []column{rowColumn()}, notes: notes},
 		ctx:   ctx, jobs: service, result: result, places: map[columnKey]int{}, origins: make([]origin, 1),
+		hold: meter.NewHold(ctx), maxSize: freeSize,
+	}
+	if err := meter.From(ctx).Take(partMemory * len(rows)); err != nil {
+		return nil, err
 	}
 
 	var unsent []state.Staying
 	for _, i := range rows {
 		if o := resultOf(sheet.Row(i), result); !o.Collection {
 			unsent = append(unsent, jobs.Unsent(sheet.Row(i).Job, o)...)
+			s.maxSize += maxGrowth * o.Size
 		}
 	}
 	if err := service.Fetch(ctx, unsent); err != nil {
@@ -98,14 +125,15 @@ func Stack(
 		if err != nil {
 			return nil, fmt.Errorf("the job of row %s: %w", sheet.Name(i), err)
 		}
-		one := part{sheet.Name(i), &jobs.Job{Job: head}, resultOf(sheet.Row(i), result)}
+		one := part{sheet.Name(i), &jobs.Job{Job: &state.Job{Id: head.Id, Phase: head.Phase}}, resultOf(sheet.Row(i), result)}
 		if err := s.survey(one); err != nil {
 			return nil, err
 		}
 		s.parts = append(s.parts, one)
 	}
 	s.addNotes()
-	s.ctx, s.rows = context.WithoutCancel(ctx), s.eachRow // the second pass ends when it cannot write
+	s.hold, s.rows = nil, s.eachRow
+	s.memory += partMemory*len(rows) + s.described
 	return &s.Table, nil
 }
 
@@ -121,17 +149,34 @@ func (s *stack) open(p part, read func(*table.Reader) error) error {
 	}
 	defer file.Close()
 
-	r, err := table.NewReader(file, table.Options{})
+	r, err := table.NewReader(untilDone{s.ctx, file}, table.Options{Hold: s.hold})
 	if err == nil && r.Name == "LDAC_IMHEAD" { // Source-Extractor has the header of its image before the catalogue
 		err = r.NextTable()
 	}
 	if err == nil {
 		err = read(r)
 	}
-	if err == nil || s.ctx.Err() != nil || content.IsUnreadable(err) || errors.Is(err, content.ErrAway) {
+	if stopped := cmp.Or(s.ctx.Err(), s.hold.Err()); stopped != nil {
+		return stopped
+	}
+	if _, isLimit := errors.AsType[*meter.LimitError](err); err == nil || isLimit || content.IsUnreadable(err) || errors.Is(err, content.ErrAway) {
 		return err
 	}
 	return fmt.Errorf("%w: result %s of row %s: %w", command.ErrInvalid, s.result, p.row, err)
+}
+
+// untilDone reads until its context ends.
+type untilDone struct {
+	ctx context.Context
+	in  io.Reader
+}
+
+// Read implements io.Reader.
+func (r untilDone) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.in.Read(p)
 }
 
 func (s *stack) readRows(r *table.Reader, visit func(cells []string) error) error {
@@ -156,6 +201,11 @@ func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") 
 
 // survey is the first pass over a part.
 func (s *stack) survey(p part) error {
+	defer func() {
+		s.memory = max(s.memory, s.hold.Bytes())
+		s.hold.Release()
+	}()
+	need := s.hold.Peak()
 	return s.open(p, func(r *table.Reader) error {
 		places, err := s.place(r.Columns)
 		if err != nil {
@@ -164,7 +214,9 @@ func (s *stack) survey(p part) error {
 
 		before := s.length
 		err = s.readRows(r, func(cells []string) error {
-			s.length++
+			if err := s.count(p.row, cells, need); err != nil {
+				return err
+			}
 			for i, cell := range cells {
 				text, t := returned.ParseCell(r.Columns[i], cell)
 				s.columns[places[i]].observe(cell, text, t)
@@ -181,17 +233,55 @@ func (s *stack) survey(p part) error {
 	})
 }
 
+// count adds a row to the size of the stack. need counts the memory for it in any format.
+func (s *stack) count(row string, cells []string, need func(int) error) error {
+	bytes, escapes := len(row), 0
+	for _, cell := range cells {
+		if bytes += len(cell); len(cell) > 100 {
+			escapes += escapeBytes(cell)
+		}
+	}
+	s.length, s.text = s.length+1, s.text+int64(bytes)
+	if s.text+cellSize*s.length*int64(len(s.columns)) > s.maxSize {
+		return meter.Limitf("with row %s, the stack is larger than %s and %d times its files, which is the limit; "+
+			"select fewer rows, or download the files", row, config.Size(freeSize), maxGrowth)
+	}
+	return need(3 * (bytes + escapes))
+}
+
+// escapeBytes returns how much a format can add to a text.
+func escapeBytes(text string) (bytes int) {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '&' || c == '<' || c == '>' {
+			bytes += 5
+		}
+	}
+	return bytes
+}
+
 // place returns where the columns of a file are in the stack, and adds those that are new.
 func (s *stack) place(columns []table.Column) ([]int, error) {
+	if len(columns) > maxColumns {
+		return nil, errColumns
+	}
 	places, seen := make([]int, len(columns)), map[string]int{}
 	for i, c := range columns {
+		size := len(c.Name) + len(c.Unit) + len(c.UCD) + len(c.Description)
+		if size > maxDescribed/4 {
+			return nil, errDescribed
+		}
 		name := cmp.Or(oneLine(validText(c.Name)), fmt.Sprint("col", i+1))
 		key := columnKey{name, seen[name]}
 		seen[name]++
 		if s.places[key] == 0 {
 			if len(s.columns) > maxColumns {
-				return nil, fmt.Errorf("the tables have more than %d different columns", maxColumns)
+				return nil, errColumns
 			}
+			if s.described += size; s.described > maxDescribed {
+				return nil, errDescribed
+			}
+			name = strings.Clone(name) // else it would keep its whole line in memory
+			key.name = name
 			s.places[key] = len(s.columns)
 			s.columns, s.origins = append(s.columns, newColumn(name, c)), append(s.origins, origin{})
 		}
@@ -202,8 +292,8 @@ func (s *stack) place(columns []table.Column) ([]int, error) {
 
 func newColumn(name string, from table.Column) column {
 	c := column{
-		name: name, unit: validText(from.Unit), ucd: ucdPattern.FindString(from.UCD),
-		description: validText(from.Description), declared: returned.Text,
+		name: name, unit: strings.Clone(validText(from.Unit)), ucd: strings.Clone(ucdPattern.FindString(from.UCD)),
+		description: strings.Clone(validText(from.Description)), declared: returned.Text,
 	}
 	if from.Numeric {
 		c.declared = returned.Number
@@ -218,7 +308,10 @@ func (s *stack) addTable(row string, columns []table.Column, places []int) error
 	for i, from := range columns {
 		c, o, unit := &s.columns[places[i]], &s.origins[places[i]], validText(from.Unit)
 		if o.tables++; o.tables == 1 {
-			o.firstRow, c.unit = row, unit
+			if s.described += len(unit) - len(c.unit); s.described > maxDescribed {
+				return errDescribed
+			}
+			o.firstRow, c.unit = row, strings.Clone(unit)
 		}
 		if !value.SameUnit(c.unit, unit) && (fitsUnit(unit) == "" || fitsUnit(unit) != fitsUnit(c.unit)) {
 			return fmt.Errorf("column %.70s has the unit %.70q, but %.70q in row %s; select rows with the same units",
@@ -246,6 +339,7 @@ func (s *stack) noteFile(row string, r *table.Reader, isEmpty bool) {
 		}
 	}
 	for _, text := range r.Notes() {
+		text = strings.Clone(command.Clip(text, maxNote))
 		isKnown := slices.ContainsFunc(s.fileNotes, func(n fileNote) bool { return n.text == text })
 		if !isKnown && len(s.fileNotes) >= maxFileNotes {
 			text = "other lines or parts of the file are skipped or in doubt, as its preview shows"

@@ -107,6 +107,10 @@ func standardSymbol(symbol string, more []string) (replacement, bool) {
 
 // standardUnit returns a unit in a standard, or "" if it has no such unit. factor is its format of a power of ten.
 func standardUnit(text string, more []string, factor string) string {
+	const maxUnit = 200 // bytes
+	if len(text) > maxUnit {
+		return ""
+	}
 	u, ok := parseUnit(strings.TrimSpace(text))
 	if !ok {
 		return ""
