@@ -11,8 +11,8 @@ import (
 )
 
 // JobGraph returns the provenance document of a job that p may read, in any phase. First the facts about the job are
-// collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. The error
-// is jobs.ErrBusy if there is no memory for it.
+// collected from the state and the content store (collectFacts). Then prov.FromJob makes the graph from them. It
+// waits for memory, and has the errors of the meter.
 func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id string) (*Answer, error) {
 	job, attempts, err := s.cfg.Jobs.GetWithAttempts(ctx, p, list, id)
 	if err != nil {
@@ -21,7 +21,7 @@ func (s *Service) JobGraph(ctx context.Context, p auth.Principal, list, id strin
 	stored := &storedJob{job, attempts, p}
 
 	internalBytes, _ := stored.internalSize()
-	release, err := s.memory.reserve(ctx, stored.estimateMemory(allFacts.maxMembers)+internalFactor*internalBytes)
+	release, err := reserve(ctx, stored.estimateMemory(allFacts.maxMembers)+internalFactor*internalBytes, stored)
 	if err != nil {
 		return nil, err
 	}

@@ -54,8 +54,7 @@ type Config struct {
 
 // Service answers questions about provenance.
 type Service struct {
-	cfg    Config
-	memory *graphMemory
+	cfg Config
 	// verifying has an entry for each file whose content is being compared with its hash.
 	verifying chan struct{}
 }
@@ -64,4 +63,4 @@ type Service struct {
 const maxVerified = 2
 
 // New returns a Service.
-func New(cfg Config) *Service { return &Service{cfg, newMemory(), make(chan struct{}, maxVerified)} }
+func New(cfg Config) *Service { return &Service{cfg, make(chan struct{}, maxVerified)} }

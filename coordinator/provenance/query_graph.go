@@ -88,7 +88,7 @@ func (b *graphBuilder) readJob(v *state.View, id string) (*storedJob, error) {
 func (b *graphBuilder) build(
 	ctx context.Context, answer *Answer, makeGraph func(context.Context) (*prov.Graph, error),
 ) (*Answer, error) {
-	release, err := b.service.memory.reserve(ctx, b.estimateMemory())
+	release, err := reserve(ctx, b.estimateMemory(), slices.Collect(maps.Values(b.pageJobs))...)
 	if err != nil {
 		return nil, err
 	}

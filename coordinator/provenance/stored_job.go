@@ -35,15 +35,23 @@ func (j *storedJob) storedBytes() int64 {
 	return int64(size)
 }
 
+// gathered returns how many results of rows the inputs of a job have. The job may be nil.
+func (j *storedJob) gathered() (n int64) {
+	if j == nil {
+		return 0
+	}
+	for _, in := range j.job.Spec.GetInputs() {
+		if in.Gathering != nil {
+			n += min(in.GetFolder().GetFiles(), jobs.MaxGathered)
+		}
+	}
+	return n
+}
+
 // estimateMemory returns how many bytes the graph of the job needs, without the provenance that its code wrote. The
 // graph does not list collections of more than maxMembers files.
 func (j *storedJob) estimateMemory(maxMembers int64) int64 {
-	size := jobMemory + textFactor*j.storedBytes()
-	for _, in := range j.job.Spec.GetInputs() {
-		if in.Gathering != nil {
-			size += 2 * fileMemory * min(in.GetFolder().GetFiles(), jobs.MaxGathered) // the file, and its use
-		}
-	}
+	size := jobMemory + textFactor*j.storedBytes() + 2*fileMemory*j.gathered() // each file, and its use
 	if j.job.Results == nil {
 		return size
 	}

@@ -3,7 +3,6 @@ package provformat
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"consort/coordinator/api/httperror"
 )
@@ -76,24 +75,5 @@ func FuzzNegotiate(f *testing.F) {
 		if form, err := Negotiate(accept); (err == nil) == (form.Name == "") {
 			t.Errorf("%q: %v %v", accept, form, err)
 		}
-	})
-}
-
-// TestSemaphore checks that a request waits until another one has finished, but not forever.
-func TestSemaphore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		one := make(semaphore, 1)
-		done, err := one.acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := one.acquire(t.Context()); httperror.Classify(err).Status != 503 {
-			t.Errorf("%v", err)
-		}
-		done()
-		if done, err = one.acquire(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		done()
 	})
 }

@@ -9,13 +9,12 @@ import (
 	"mime"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/response"
-	"consort/coordinator/jobs"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/prov/picture"
 )
@@ -137,11 +136,11 @@ func (f Format) ContentType() string { return f.MediaTypes[0] }
 // extension. Send stops when ctx ends, and does not use the graph after it returns.
 func (f Format) Send(ctx context.Context, c *fiber.Ctx, g *prov.Graph, name string, o Options) error {
 	if f.Name == PNG {
-		done, err := pngSlots.acquire(ctx)
-		if err != nil {
+		hold := meter.NewHold(ctx)
+		defer hold.Release()
+		if err := hold.Add(pngMemory); err != nil {
 			return err
 		}
-		defer done()
 	}
 	document, err := response.NewDocument(ctx, func(w io.Writer) error { return f.write(w, g, o) })
 	if err != nil {
@@ -151,26 +150,8 @@ func (f Format) Send(ctx context.Context, c *fiber.Ctx, g *prov.Graph, name stri
 	return document.Send(c)
 }
 
-// pngSlots limits how many PNG pictures are drawn at the same time. Each one needs a CPU core and tens of megabytes.
-var pngSlots = make(semaphore, 2)
-
-// maxDrawingWait is how long a request waits until its picture can be drawn.
-const maxDrawingWait = 20 * time.Second
-
-// semaphore limits how many requests do something at the same time. Its capacity is the limit.
-type semaphore chan struct{}
-
-// acquire waits for a free place, until done is called. It fails with jobs.ErrBusy after maxDrawingWait.
-func (t semaphore) acquire(ctx context.Context) (done func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, maxDrawingWait)
-	defer cancel()
-	select {
-	case t <- struct{}{}:
-		return func() { <-t }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("draw a picture: %w; try again later, or request %s", jobs.ErrBusy, SVG)
-	}
-}
+// pngMemory is the memory in bytes for the largest PNG picture, whose size is known only while it is drawn.
+const pngMemory = 80 << 20
 
 // SetHeaders sets the headers of an answer in this format. name is the file name without extension.
 func (f Format) SetHeaders(c *fiber.Ctx, name string) {
