@@ -134,6 +134,17 @@ func FromFiles(contents map[string][]byte) (*Bundle, error) { return FromSources
 // of a Source is returned as it is.
 func FromSources(files map[string]File) (*Bundle, error) { return fromFiles(maps.Clone(files), false) }
 
+// Memory returns at least how many bytes are needed to check, show or edit the files of a definition. Only MainFile,
+// the templates and the text of a page are in memory.
+func Memory(files map[string]File) int {
+	const parsed, most = 48, 16 << 20
+	var size int64
+	for _, f := range files {
+		size += f.Size
+	}
+	return int(parsed*min(files[MainFile].Size, config.MaxFile) + min(size, most))
+}
+
 // FromFolder is FromSources for all files of a folder: those that the definition does not list are not part of it.
 func FromFolder(files map[string]File) (*Bundle, error) { return fromFiles(maps.Clone(files), true) }
 

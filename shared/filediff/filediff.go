@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"consort/shared/definition"
+	"consort/shared/meter"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	maxText   = 512 << 10 // bytes of a file whose lines are compared
 	maxCells  = 4 << 20   // pairs of lines that are compared for one file
 	maxOutput = 4 << 20   // bytes after which files are only named
+
+	lineMemory = 128 // bytes
 )
 
 // Text returns the content of a file if it is text, and small enough to show it.
@@ -34,11 +37,13 @@ func Text(f definition.File) (text string, isText bool, err error) {
 }
 
 // Compare returns the differences between files, which are given by their paths. It is empty if there are none.
-func Compare(before, after map[string]definition.File) (string, error) {
+// hold counts the memory, and may be nil.
+func Compare(before, after map[string]definition.File, hold *meter.Hold) (string, error) {
 	paths := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(paths)
 
 	var out strings.Builder
+	need := hold.Peak()
 	for _, path := range slices.Compact(paths) {
 		if before[path].SHA256 == after[path].SHA256 {
 			continue
@@ -52,6 +57,11 @@ func Compare(before, after map[string]definition.File) (string, error) {
 		case !isTextA || !isTextB || out.Len() > maxOutput:
 			fmt.Fprintf(&out, "Files %s and %s differ\n", nameA, nameB)
 		default:
+			linesA, linesB := strings.Count(a, "\n")+2, strings.Count(b, "\n")+2
+			cells := int(min(int64(linesA)*int64(linesB), maxCells))
+			if err := need(3*(out.Len()+len(a)+len(b)) + lineMemory*(linesA+linesB) + 2*cells); err != nil {
+				return "", err
+			}
 			fmt.Fprintf(&out, "--- %s\n+++ %s\n", nameA, nameB)
 			writeHunks(&out, edits(slices.Collect(strings.Lines(a)), slices.Collect(strings.Lines(b))))
 		}

@@ -55,6 +55,6 @@ func TestPatchApplies(t *testing.T) {
 }
 
 func compare(before, after map[string][]byte) string {
-	diff, _ := Compare(definition.NewFiles(before), definition.NewFiles(after)) // files in memory cannot fail
+	diff, _ := Compare(definition.NewFiles(before), definition.NewFiles(after), nil) // files in memory cannot fail
 	return diff
 }

@@ -305,10 +305,12 @@ func FuzzImport(f *testing.F) {
 	f.Add(stack)
 	f.Add(bytes.ReplaceAll(stack, []byte(`"multiplicity" value="*"`), []byte(`"multiplicity" value="some"`)))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		code, err := Convert(text, Options{})
-		if err == nil && code.Bundle == nil && !strings.Contains(code.Report[0], "by hand") {
-			t.Errorf("the report does not begin with the error: %q", code.Report)
-		}
+		testenv.CheckAllocations(t, 8<<20+5000*len(text), func() {
+			code, err := Convert(text, Options{})
+			if err == nil && code.Bundle == nil && !strings.Contains(code.Report[0], "by hand") {
+				t.Errorf("the report does not begin with the error: %q", code.Report)
+			}
+		})
 	})
 }
 

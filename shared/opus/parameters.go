@@ -25,20 +25,19 @@ func (p param) kind() definition.Type {
 
 // options returns the values that a parameter offers. If there are any, its default is one of them.
 func (p param) options() (all []string) {
-	for _, o := range cmp.Or(p.Values, new(values)).Options {
-		if text := strings.TrimSpace(o.Text); text != "" && !p.isAmong(all, text) {
-			all = append(all, text)
+	declared, seen := definition.Parameter{Type: p.kind(), Verbatim: !p.kind().Textual()}, map[string]bool{}
+	add := func(text string) {
+		if standard := declared.Standard(text); text != "" && !seen[standard] {
+			all, seen[standard] = append(all, text), true
 		}
 	}
-	if all != nil && p.Value != "" && !p.isAmong(all, p.Value) {
-		all = append(all, p.Value)
+	for _, o := range cmp.Or(p.Values, new(values)).Options {
+		add(strings.TrimSpace(o.Text))
+	}
+	if all != nil {
+		add(p.Value)
 	}
 	return all
-}
-
-func (p param) isAmong(list []string, text string) bool {
-	declared := definition.Parameter{Type: p.kind(), Verbatim: !p.kind().Textual()}
-	return slices.ContainsFunc(list, func(s string) bool { return declared.Standard(s) == declared.Standard(text) })
 }
 
 // hasType reports whether a text is a value of the parameter's type.

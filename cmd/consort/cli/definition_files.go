@@ -199,7 +199,7 @@ The exit status is 0 if all files are the same, and 1 if not.`,
 				a.notify("All files are the same.")
 				return nil
 			}
-			diff, err := filediff.Compare(before.ByPath(), after.ByPath())
+			diff, err := filediff.Compare(before.ByPath(), after.ByPath(), nil)
 			if err != nil {
 				return err
 			}

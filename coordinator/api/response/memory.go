@@ -26,14 +26,6 @@ var (
 	zipMemory    = memoryLimiter{limit: maxZipMemory, now: time.Now, reservations: map[*Reservation]struct{}{}}
 )
 
-// definitionMemory limits the requests that check, show or compare definitions. Their files stay on the disk: a request
-// has only definition.toml, templates and the text of a page in memory, at most perDefinition.
-var definitionMemory = memoryLimiter{
-	limit: 8 * perDefinition, now: time.Now, reservations: map[*Reservation]struct{}{},
-}
-
-const perDefinition = 16 << 20
-
 // memoryLimiter limits the memory of the answers that are being sent. At the limit it disconnects the slowest client,
 // so that slow clients cannot block the others.
 type memoryLimiter struct {
@@ -62,11 +54,6 @@ func ReserveMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 // ReserveZipMemory is ReserveMemory for a ZIP file that is made while it is sent.
 func ReserveZipMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
 	return zipMemory.reserve(c.Context().Conn(), size)
-}
-
-// ReserveDefinitionMemory is ReserveMemory for the work on a definition whose files have size bytes.
-func ReserveDefinitionMemory(c *fiber.Ctx, size int64) (*Reservation, error) {
-	return definitionMemory.reserve(c.Context().Conn(), min(size, perDefinition))
 }
 
 func (a *memoryLimiter) reserve(conn net.Conn, size int64) (*Reservation, error) {

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/shared/config"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/userapi"
 	"consort/shared/value"
 )
@@ -173,11 +174,9 @@ func readBundle(c *fiber.Ctx, spool *definition.Spool) (*definition.Bundle, erro
 		return nil, err
 	}
 
-	memory, err := response.ReserveDefinitionMemory(c, request.Length(c))
-	if err != nil {
+	if err := meter.From(request.Context(c)).Take(definition.Memory(files)); err != nil {
 		return nil, err
 	}
-	defer memory.Release()
 	bundle, err := definition.FromSources(files)
 	if len(config.List(err)) > 0 {
 		return nil, httperror.BadRequest(fmt.Sprintf("%.4000s", err))

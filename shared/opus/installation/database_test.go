@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"consort/shared/opus/opustest"
+	"consort/shared/testenv"
 )
 
 const dumpSample = `--
@@ -108,9 +109,11 @@ func TestWrongDatabases(t *testing.T) {
 func FuzzDump(f *testing.F) {
 	f.Add(dumpSample)
 	f.Fuzz(func(t *testing.T, text string) {
-		if in, err := openDump(t, text); err == nil {
-			jobsOf(t, in, nil) // what opens can be read
-		}
+		testenv.CheckAllocations(t, 8<<20+1000*len(text), func() {
+			if in, err := openDump(t, text); err == nil {
+				jobsOf(t, in, nil) // what opens can be read
+			}
+		})
 	})
 }
 

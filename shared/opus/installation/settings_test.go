@@ -6,6 +6,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/testenv"
 )
 
 const envSample = `# The server
@@ -103,8 +105,10 @@ func FuzzSettings(f *testing.F) {
 	f.Add(envSample)
 	f.Add(pythonSample)
 	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := ParseSettings([]byte(text)); err == nil && !strings.HasPrefix(strings.ToLower(s.BaseURL), "http") {
-			t.Errorf("the address is %q; want an error or a URL", s.BaseURL)
-		}
+		testenv.CheckAllocations(t, 2<<20+1000*len(text), func() {
+			if s, err := ParseSettings([]byte(text)); err == nil && !strings.HasPrefix(strings.ToLower(s.BaseURL), "http") {
+				t.Errorf("the address is %q; want an error or a URL", s.BaseURL)
+			}
+		})
 	})
 }

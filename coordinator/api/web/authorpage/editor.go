@@ -14,11 +14,11 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
-	"consort/coordinator/api/response"
 	"consort/coordinator/definitions"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/filediff"
+	"consort/shared/meter"
 	"consort/shared/opus"
 )
 
@@ -36,6 +36,7 @@ type work struct {
 	report    opus.Report // of an import
 
 	spool *definition.Spool
+	meter *meter.Meter
 	do    string   // the button
 	kept  []string // paths of files of base
 	parts int
@@ -99,6 +100,10 @@ func (w *work) addText(path string, r io.Reader, isNew bool) error {
 	if err != nil || isNew && sent.Size == 0 {
 		return err
 	}
+	if err := w.meter.Take(2 * int(sent.Size)); err != nil {
+		return err
+	}
+	defer w.meter.Release(2 * int(sent.Size))
 	text, err := sent.Bytes()
 	if err != nil {
 		return err
@@ -111,9 +116,15 @@ func (w *work) addText(path string, r io.Reader, isNew bool) error {
 // imported is the value of work.do after an import.
 const imported = "import"
 
+// opusMemory is the memory for each byte of a job description.
+const opusMemory = 48
+
 func (w *work) addOPUS(r io.Reader) error {
 	description, err := io.ReadAll(io.LimitReader(r, opus.MaxDescription+1))
 	if err != nil {
+		return err
+	}
+	if err := w.meter.Take(opusMemory * len(description)); err != nil {
 		return err
 	}
 	code, err := opus.Convert(description, opus.Options{})
@@ -167,18 +178,17 @@ func (h *Handlers) postEditor(c *fiber.Ctx) error {
 		return err
 	}
 	defer spool.Close()
-	w := &work{files: map[string]definition.File{}, spool: spool}
+	w := &work{files: map[string]definition.File{}, spool: spool, meter: meter.From(request.Context(c))}
 	if err := request.EachPart(c, w.add); err != nil {
 		return err
 	}
 
-	size := request.Length(c)
 	if w.base != "" {
 		base, err := h.findOwn(c, w.base)
 		if err != nil {
 			return err
 		}
-		w.baseFiles, size = h.definitions.Files(base.Record), size+base.Record.Size()
+		w.baseFiles = h.definitions.Files(base.Record)
 	}
 	for _, path := range w.kept {
 		_, isReplaced := w.files[path]
@@ -187,11 +197,9 @@ func (h *Handlers) postEditor(c *fiber.Ctx) error {
 		}
 	}
 
-	memory, err := response.ReserveDefinitionMemory(c, size)
-	if err != nil {
+	if err := w.meter.Take(definition.Memory(w.files)); err != nil {
 		return err
 	}
-	defer memory.Release()
 	return h.answer(c, w)
 }
 

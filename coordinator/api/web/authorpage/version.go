@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/filediff"
+	"consort/shared/meter"
 	"consort/shared/opus"
 )
 
@@ -57,12 +58,11 @@ func (h *Handlers) withFiles(handle func(*fiber.Ctx, *stored) error) fiber.Handl
 		if err != nil {
 			return err
 		}
-		memory, err := response.ReserveDefinitionMemory(c, found.Record.Size())
-		if err != nil {
+		files := h.definitions.Files(found.Record)
+		if err := meter.From(request.Context(c)).Take(definition.Memory(files)); err != nil {
 			return err
 		}
-		defer memory.Release()
-		bundle, err := definition.FromSources(h.definitions.Files(found.Record))
+		bundle, err := definition.FromSources(files)
 		if err != nil {
 			return err
 		}
@@ -126,7 +126,7 @@ func (h *Handlers) compare(c *fiber.Ctx, oldRef string, files map[string]definit
 	if err != nil {
 		return nil, err
 	}
-	diff, err := filediff.Compare(h.definitions.Files(old.Record), files)
+	diff, err := filediff.Compare(h.definitions.Files(old.Record), files, meter.NewHold(request.Context(c)))
 	if err != nil {
 		return nil, err
 	}
