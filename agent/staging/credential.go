@@ -106,7 +106,16 @@ func s3Error(resp *http.Response) (code, region string) {
 	return code, region
 }
 
-// checkLogin returns ErrCredential if a server refuses a download that has a credential.
+// missingError is ErrNoFile after a login, where it does not matter whether the file is public.
+type missingError string
+
+func (e missingError) Error() string      { return string(e) }
+func (missingError) Is(target error) bool { return target == ErrNoFile }
+
+var s3Missing = map[string]string{"NoSuchKey": "the bucket has no such key", "NoSuchBucket": "there is no such bucket"}
+
+// checkLogin returns ErrCredential if a server refuses a download that has a credential, and ErrNoFile if it has no
+// such file.
 func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 	status := resp.StatusCode
 	isRefused := status == http.StatusUnauthorized || status == http.StatusForbidden
@@ -116,7 +125,7 @@ func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 	}
 
 	answer := fmt.Sprintf("%d %s", status, http.StatusText(status))
-	isSent := r.sendsCredential(resp.Request)
+	isSent, missing := r.sendsCredential(resp.Request), "there is no file at this URL"
 	if isSent && r.Credential.Kind == siteapi.CredentialS3 {
 		code, region := s3Error(resp)
 		if status == http.StatusMovedPermanently && region != "" {
@@ -125,10 +134,12 @@ func (r *Rules) checkLogin(resp *http.Response, isConditional bool) error {
 		if code != "" {
 			answer += " (" + code + ")"
 		}
-		isRefused = isRefused || slices.Contains(s3KeyProblems, code)
+		isRefused, missing = isRefused || slices.Contains(s3KeyProblems, code), cmp.Or(s3Missing[code], missing)
 	}
 
 	switch {
+	case isSent && (status == http.StatusNotFound || status == http.StatusGone):
+		return missingError(missing + ": the server answers " + answer)
 	case !isRefused:
 		return nil
 	case isSent:

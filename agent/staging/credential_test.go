@@ -153,6 +153,10 @@ func TestDownloadFromS3(t *testing.T) {
 			t.Errorf("in the region %q: got %+v and %v, want the object", keys.Region, got, err)
 		}
 	}
+	_, err = cache.Download(t.Context(), &Downloader{}, address+"-missing", loginRules(keys, server.URL+"/"))
+	if !errors.Is(err, ErrNoFile) || !strings.Contains(err.Error(), ": the bucket has no such key") {
+		t.Errorf("a missing object: got %v, want ErrNoFile with the words of S3", err)
+	}
 	keys.Secret = "wrong"
 	_, err = cache.Download(t.Context(), &Downloader{}, address, loginRules(keys, server.URL+"/"))
 	if !errors.Is(err, ErrCredential) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") {
