@@ -137,7 +137,7 @@ func devConfig(f *serverFlags, logger *slog.Logger) (cfg coordinator.Config, dir
 	}
 
 	if f.token != "" {
-		cfg.Auth.Anonymous, cfg.Auth.AnonymousOperator = false, false
+		cfg.Auth.Anonymous, cfg.Auth.AnonymousOperator, cfg.LocalOnly = false, false, false
 		cfg.Auth.Tokens = append(cfg.Auth.Tokens, auth.Token{Name: "dev", SHA256: auth.HashToken(f.token), Operator: true})
 	}
 	for _, d := range f.definitions {

@@ -421,12 +421,16 @@ func TestLocalOnly(t *testing.T) {
 		"forwarded":         {map[string]string{"Forwarded": "for=1.2.3.4"}, 401},
 		"x-forwarded-for":   {map[string]string{"X-Forwarded-For": "1.2.3.4"}, 401},
 		"x-forwarded-host":  {map[string]string{"X-Forwarded-Host": "localhost"}, 401},
+		"in a browser":      {map[string]string{"Host": "other.example", "Accept": "text/html"}, 403},
 		"with a token":      {map[string]string{"Host": "evil.example", "Authorization": "Bearer a"}, 200},
 		"with a bad token":  {map[string]string{"Authorization": "Bearer b"}, 401},
 	} {
 		resp, body := do(t, addr, "GET", "/who", c.header)
 		if resp.StatusCode != c.status {
 			t.Errorf("%s: %d %s", name, resp.StatusCode, body)
+		}
+		if c.status == 403 && !strings.Contains(body, "open it as localhost") {
+			t.Errorf("%s: got %s, want a page with the reason", name, body)
 		}
 		if c.status == 401 && len(resp.Header.Values("WWW-Authenticate")) != 3 {
 			t.Errorf("%s: challenges %v", name, resp.Header.Values("WWW-Authenticate"))

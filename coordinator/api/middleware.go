@@ -244,8 +244,11 @@ func (s *Server) authenticate(c *fiber.Ctx) error {
 		return err
 	}
 	if p.Anonymous && s.cfg.LocalOnly && mayBeRemote(c) {
-		return fmt.Errorf("%w: without a token, this server accepts only requests to localhost from its own machine",
-			auth.ErrUnauthenticated)
+		const why = "without a token, this server accepts only requests to localhost from its own machine"
+		if page.WantsHTML(c) { // the login page would be refused, too
+			return fmt.Errorf("%w: %s; open it as localhost, or start it with --token", auth.ErrForbidden, why)
+		}
+		return fmt.Errorf("%w: %s", auth.ErrUnauthenticated, why)
 	}
 	p.Client, p.Link = request.Client(c), page.Link(c)
 	request.Meter(c).SetUser(p.Owner())
