@@ -47,6 +47,9 @@ func (s *Server) ownLines() []userapi.Attention {
 	if free, problem := s.disk(); problem == "" {
 		lines = append(lines, s.diskTrend.Lines(s.identity.Node, free, time.Now())...)
 	}
+	for _, provider := range s.providers {
+		lines = append(lines, provider.Attention()...)
+	}
 	return append(lines, s.notices.Attention()...)
 }
 

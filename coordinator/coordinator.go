@@ -33,6 +33,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/member"
 	"consort/coordinator/notify"
+	"consort/coordinator/openid"
 	"consort/coordinator/peer"
 	"consort/coordinator/pki"
 	"consort/coordinator/provenance"
@@ -93,6 +94,7 @@ type Server struct {
 	accounts    *accounts.Service
 	usage       *usage.Service
 	notices     *notify.Service
+	providers   []*openid.Provider // at which users can log in
 	definitions *definitions.Service
 	presence    *sites.Presence
 	siteStatus  *sitestatus.Service
@@ -251,6 +253,9 @@ func (s *Server) buildServices(context.Context) error {
 		Logger: s.cfg.Logger.With("part", "accounts"), WallClock: s.cfg.WallClock,
 		LoginKey: s.secret.Key("logins of programs"),
 	})
+	for _, provider := range s.cfg.OpenID {
+		s.providers = append(s.providers, openid.New(provider, s.secret, s.cfg.WallClock))
+	}
 	s.notices = notify.New(notify.Config{
 		Log: s.log, State: s.state, Accounts: s.state.Accounts(), Guard: guard, Hub: s.hub,
 		Logger: s.cfg.Logger.With("part", "notices"), Now: s.log.now, PagesURL: s.pagesURL,

@@ -34,7 +34,6 @@ import (
 	"consort/coordinator/credentials"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
-	"consort/coordinator/openid"
 	"consort/coordinator/provenance"
 )
 
@@ -121,7 +120,7 @@ func (s *Server) backups(guard *auth.Guard) *backup.Service {
 func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, error) {
 	lists, err := web.New(web.Config{
 		Accounts: s.accounts, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
-		Guard: guard, Feeds: feeds, OpenID: s.openID(), Logger: s.cfg.Logger.With("part", "pages"),
+		Guard: guard, Feeds: feeds, OpenID: s.providers, Logger: s.cfg.Logger.With("part", "pages"),
 		Uploads: s.resumable,
 		Origins: s.cfg.Origins, Text: s.cfg.Web.Text, PublicCodes: s.cfg.Web.PublicCodes, Credentials: s.credentials(guard),
 	})
@@ -179,12 +178,4 @@ func (s *Server) pages(guard *auth.Guard, feeds *live.Feeds) ([]api.RouteGroup, 
 	}
 	// lists is first: its /jobs/live also matches /jobs/:id.
 	return []api.RouteGroup{lists, form, job, sweep, sites, use, authors, overview, manage, help}, nil
-}
-
-// openID returns the providers at which users can log in.
-func (s *Server) openID() (providers []*openid.Provider) {
-	for _, cfg := range s.cfg.OpenID {
-		providers = append(providers, openid.New(cfg, s.secret, s.cfg.WallClock))
-	}
-	return providers
 }

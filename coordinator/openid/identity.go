@@ -38,12 +38,8 @@ func (p *Provider) identify(
 ) (*Identity, error) {
 	raw, _ := tokens.Extra("id_token").(string)
 	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID, Now: p.now}).Verify(ctx, raw)
-	var expired *oidc.TokenExpiredError
-	if errors.As(err, &expired) {
-		return nil, fmt.Errorf("%w: %w", ErrEnded, err)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, p.tokenError(raw, err)
 	}
 
 	claims := claims{}

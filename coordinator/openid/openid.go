@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -31,6 +32,8 @@ import (
 var (
 	// ErrUnavailable is returned if the provider does not answer, or not as a provider should.
 	ErrUnavailable = errors.New("the login server does not answer; try again later, or log in in another way")
+	// ErrSetup is returned if the configuration does not fit the provider. Provider.Attention says how.
+	ErrSetup = errors.New("this login is not set up rightly; inform the operator of this server, or log in in another way")
 	// ErrEnded is returned for a login that took too long, was used before, or began in another browser.
 	ErrEnded = errors.New("this login has ended; log in again")
 	// ErrCancelled is returned if the user or the provider refused the login.
@@ -64,6 +67,8 @@ type Provider struct {
 	foundAt  time.Time
 	failure  error
 	failedAt time.Time
+
+	advice atomic.Pointer[string] // after ErrSetup, until a login works
 }
 
 // New returns a provider. All coordinators of a cluster have the same secret. now is the wall clock.
@@ -105,7 +110,7 @@ func (p *Provider) discover(ctx context.Context) (*oidc.Provider, error) {
 	if p.found != nil {
 		return p.found, nil
 	}
-	return nil, fmt.Errorf("%w: %w", ErrUnavailable, p.failure)
+	return nil, p.discoveryError(p.failure)
 }
 
 // oauth returns the settings of the client. They follow what the provider supports: ORCID, for example, has only the
@@ -211,20 +216,12 @@ func (p *Provider) Finish(ctx context.Context, redirect string, query url.Values
 	ctx = oidc.ClientContext(ctx, p.client)
 	tokens, err := p.oauth(found, redirect).Exchange(ctx, query.Get("code"), oauth2.VerifierOption(p.verifier(a)))
 	if err != nil {
-		return nil, exchangeError(err)
+		return nil, p.exchangeError(err)
 	}
 	identity, err := p.identify(ctx, found, tokens, p.nonce(a))
 	if err != nil {
 		return nil, err
 	}
+	p.advice.Store(nil)
 	return &Login{Identity: *identity, Next: a.next}, nil
-}
-
-// exchangeError classifies why the provider gave no tokens for a code.
-func exchangeError(err error) error {
-	var refused *oauth2.RetrieveError
-	if errors.As(err, &refused) && refused.ErrorCode == "invalid_grant" {
-		return fmt.Errorf("%w: %w", ErrEnded, err)
-	}
-	return fmt.Errorf("%w: %w", ErrUnavailable, err)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,7 +89,6 @@ func TestWrongTokens(t *testing.T) {
 		"about another person": {change: claim("sub", "18")}, // than the user info
 		"signed by another":    {key: foreign},
 		"not signed":           {method: jwt.SigningMethodNone, key: jwt.UnsafeAllowNoneSignatureType},
-		"signed with the id":   {method: jwt.SigningMethodHS256, key: []byte("consort")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := openidtest.New(t)
@@ -163,6 +163,31 @@ func TestCookie(t *testing.T) {
 	now = now.Add(openid.CookieLife)
 	if err := finish(at, cookie); !errors.Is(err, openid.ErrEnded) {
 		t.Errorf("too late: %v", err)
+	}
+}
+
+func TestWrongSetup(t *testing.T) {
+	for want, change := range map[string]func(*openidtest.Provider){
+		"signature to RS256, not HS256": func(p *openidtest.Provider) {
+			p.Method, p.Key = jwt.SigningMethodHS256, []byte("consort")
+		},
+		"client_secret_file":  func(p *openidtest.Provider) { p.Refusal = "invalid_client" },
+		`/", as the provider`: func(p *openidtest.Provider) { p.Metadata = map[string]any{"issuer": p.URL + "/"} },
+	} {
+		p, now := openidtest.New(t), time.Now()
+		right := *p
+		change(p)
+		at := openid.New(config(p), secret, func() time.Time { return now })
+		_, err := login(t, p, at, nil)
+		if lines := at.Attention(); !errors.Is(err, openid.ErrSetup) || !strings.Contains(err.Error(), want) ||
+			len(lines) != 1 || !strings.Contains(lines[0].Action, want) {
+			t.Errorf("got %v and %+v, want ErrSetup and a line, both with %q", err, lines, want)
+		}
+
+		*p, now = right, now.Add(5*time.Second)
+		if _, err := login(t, p, at, nil); err != nil || at.Attention() != nil {
+			t.Errorf("%s, corrected: got %v and %+v, want a login and no line", want, err, at.Attention())
+		}
 	}
 }
 

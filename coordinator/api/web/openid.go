@@ -140,7 +140,7 @@ func (h *Handlers) postDisconnect(c *fiber.Ctx) error {
 
 // openIDProblems are the errors that the login page shows. Their details are in the log.
 var openIDProblems = []error{
-	openid.ErrUnavailable, openid.ErrEnded, openid.ErrCancelled, openid.ErrInvalid, openid.ErrNotMember,
+	openid.ErrUnavailable, openid.ErrSetup, openid.ErrEnded, openid.ErrCancelled, openid.ErrInvalid, openid.ErrNotMember,
 	accounts.ErrNoAccount, accounts.ErrDisabled, accounts.ErrInvitation, accounts.ErrIdentityTaken,
 	accounts.ErrOtherIdentity,
 }
@@ -153,7 +153,7 @@ func (h *Handlers) sendOpenIDProblem(c *fiber.Ctx, next string, err error) error
 		}
 		h.Logger.WarnContext(request.Context(c), "login by OpenID Connect failed", "error", telemetry.Safe(err.Error()))
 		c.Status(http.StatusForbidden)
-		if problem == openid.ErrUnavailable {
+		if problem == openid.ErrUnavailable || problem == openid.ErrSetup {
 			c.Status(http.StatusServiceUnavailable)
 		}
 		return h.sendLogin(c, loginPage{Next: next, Problem: page.Sentence(problem.Error())})

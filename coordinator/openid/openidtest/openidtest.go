@@ -3,6 +3,7 @@
 package openidtest
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -22,6 +23,7 @@ import (
 type Provider struct {
 	*httptest.Server
 	Down     bool              // answer every request with an error
+	Refusal  string            // the error code for each request for tokens
 	UserInfo map[string]any    // claims of the user; the subject is "17"
 	Claims   map[string]any    // of the ID token, in addition to the necessary ones; nil removes one
 	Metadata map[string]any    // of the provider, in addition to the necessary ones
@@ -78,10 +80,10 @@ func (p *Provider) keys(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
-	if r.FormValue("code") != "good" || r.FormValue("code_verifier") == "" {
+	if p.Refusal != "" || r.FormValue("code") != "good" || r.FormValue("code_verifier") == "" {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)
-		p.reply(w, map[string]string{"error": "invalid_grant"})
+		p.reply(w, map[string]string{"error": cmp.Or(p.Refusal, "invalid_grant")})
 		return
 	}
 	now := time.Now()
