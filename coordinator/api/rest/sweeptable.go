@@ -104,7 +104,7 @@ func (h *Handlers) sweepTable(
 		return export.Stack(ctx, h.Jobs, request.Principal(c), sheet, rows, stack)
 	}
 	list := request.Base(c) + request.EscapePath("rest", sheet.Record.Definition) + "/"
-	return export.OfSweep(sheet, rows, func(job, result string) string { return list + job + "/results/" + result }), nil
+	return export.OfSweep(ctx, sheet, rows, func(job, result string) string { return list + job + "/results/" + result })
 }
 
 // getSweepResults answers with a ZIP file that has a folder for each row.

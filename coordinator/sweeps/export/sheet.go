@@ -1,9 +1,11 @@
 package export
 
 import (
+	"context"
 	"fmt"
 
 	"consort/coordinator/sweeps"
+	"consort/shared/meter"
 	"consort/shared/returned"
 )
 
@@ -20,8 +22,11 @@ type sheetTable struct {
 	cells []func(row int) string // for each column
 }
 
-// OfSweep returns the table with one line for each of some rows. link returns the address of a job's result.
-func OfSweep(sheet *sweeps.Sheet, rows []int, link func(job, result string) string) *Table {
+// OfSweep returns the table with one line for each of some rows. link returns the address of a job's result. Its errors
+// are those of the meter.
+func OfSweep(
+	ctx context.Context, sheet *sweeps.Sheet, rows []int, link func(job, result string) string,
+) (*Table, error) {
 	t := &sheetTable{Table: Table{name: sheet.Record.Name, length: int64(len(rows)), notes: sheet.Notes()}, sheet: sheet}
 	t.add(rowColumn(), sheet.Name)
 	t.addValues()
@@ -30,6 +35,9 @@ func OfSweep(sheet *sweeps.Sheet, rows []int, link func(job, result string) stri
 	t.addMixedUnits()
 
 	for _, row := range rows { // row by row, because the cells of a row are near each other in memory
+		if err := meter.From(ctx).Err(); err != nil {
+			return nil, err
+		}
 		for i, cell := range t.cells {
 			t.columns[i].observeDeclared(cell(row))
 		}
@@ -46,7 +54,7 @@ func OfSweep(sheet *sweeps.Sheet, rows []int, link func(job, result string) stri
 		}
 		return nil
 	}
-	return &t.Table
+	return &t.Table, nil
 }
 
 func (t *sheetTable) add(c column, cell func(row int) string) {

@@ -57,7 +57,11 @@ func (h *Handlers) openLink(c *fiber.Ctx) error {
 	}
 	list := request.Base(c) + request.EscapePath("rest", sheet.Record.Definition) + "/"
 	resultURL := func(job, result string) string { return list + job + "/results/" + result }
-	file, err := export.OfSweep(sheet, rows, resultURL).In(format)
+	table, err := export.OfSweep(request.Context(c), sheet, rows, resultURL)
+	if err != nil {
+		return err
+	}
+	file, err := table.In(format)
 	if err != nil {
 		return err
 	}
