@@ -8,6 +8,7 @@ import (
 
 	"consort/agent/client"
 	"consort/shared/definition"
+	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
 
@@ -51,6 +52,23 @@ func withoutSecret(text string, c *siteapi.Credential) string {
 			parts = append(parts, strings.Trim(value, `" `))
 		}
 	}
+	return without(text, parts)
+}
+
+// withoutKeys removes the keys that an address has from a text. A server can repeat them in the path of a redirect.
+func withoutKeys(text, address string) string {
+	_, query, _ := strings.Cut(address, "?")
+	var keys []string
+	for _, pair := range strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == ';' }) {
+		if _, value, _ := strings.Cut(pair, "="); prov.PublicURL("?"+pair) != "?"+pair {
+			plain, _ := url.PathUnescape(value)
+			keys = append(keys, value, plain)
+		}
+	}
+	return without(text, keys)
+}
+
+func without(text string, parts []string) string {
 	for _, part := range parts {
 		if len(part) >= minSecretPart {
 			text = strings.NewReplacer(part, "…", url.QueryEscape(part), "…", url.PathEscape(part), "…").Replace(text)
@@ -59,11 +77,15 @@ func withoutSecret(text string, c *siteapi.Credential) string {
 	return text
 }
 
-// redactedError is an error whose message does not have a credential.
+// redactedError is an error whose message does not have a credential, nor the keys of an address.
 type redactedError struct {
 	error
 	credential *siteapi.Credential
+	address    string
 }
 
-func (e redactedError) Error() string { return withoutSecret(e.error.Error(), e.credential) }
+func (e redactedError) Error() string {
+	return withoutKeys(withoutSecret(e.error.Error(), e.credential), e.address)
+}
+
 func (e redactedError) Unwrap() error { return e.error }

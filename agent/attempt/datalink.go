@@ -42,7 +42,7 @@ func (a *Attempt) dataLinkTarget(
 	if bundle.Definition.Format < 2 { // a published definition may be one that reads such tables
 		if problem == nil {
 			a.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
-				in.Name, withoutSecret(prov.PublicURL(link), credential))
+				in.Name, withoutKeys(withoutSecret(prov.PublicURL(link), credential), in.URL))
 		}
 		return "", nil
 	}

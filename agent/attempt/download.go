@@ -57,7 +57,7 @@ func (a *Attempt) download(ctx context.Context, in *input) (err error) {
 		}
 		address = next
 		a.notef("input %s is the file #this of a DataLink answer: %.300s",
-			in.Name, withoutSecret(prov.PublicURL(address), limits.Credential))
+			in.Name, withoutKeys(withoutSecret(prov.PublicURL(address), limits.Credential), in.URL))
 	}
 	return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", in.Name, maxDataLinks)
 }
@@ -68,11 +68,12 @@ func (a *Attempt) downloadURL(
 ) (got staging.Download, err error) {
 	err = a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
 		if got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, address, limits.Rules); err != nil {
-			err = redactedError{err, limits.Credential}
+			err = redactedError{err, limits.Credential, address}
 		}
 		return got.Size, err
 	})
 	got.Target, got.Name = withoutSecret(got.Target, limits.Credential), withoutSecret(got.Name, limits.Credential)
+	got.Target = withoutKeys(got.Target, address)
 	switch {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)
