@@ -3116,6 +3116,7 @@ type GrantSites struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Add           []string               `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []string               `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
+	ByOperator    bool                   `protobuf:"varint,600,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"` // authors cannot undo it; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3169,6 +3170,13 @@ func (x *GrantSites) GetRemove() []string {
 		return x.Remove
 	}
 	return nil
+}
+
+func (x *GrantSites) GetByOperator() bool {
+	if x != nil {
+		return x.ByOperator
+	}
+	return false
 }
 
 // Migrate converts some of the records from before level 5. It is repeated until the result is done.
@@ -4119,6 +4127,7 @@ type Credential struct {
 	ExpiresUs     int64                  `protobuf:"varint,7,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0: not known
 	Secret        *Parameter             `protobuf:"bytes,8,opt,name=secret,proto3" json:"secret,omitempty"`                         // an encrypted file with user, secret and session token
 	StoredUs      int64                  `protobuf:"varint,9,opt,name=stored_us,json=storedUs,proto3" json:"stored_us,omitempty"`    // when the secret was stored; the state sets it
+	Portals       []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                     // origins of the portals whose jobs may use it; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4214,6 +4223,13 @@ func (x *Credential) GetStoredUs() int64 {
 		return x.StoredUs
 	}
 	return 0
+}
+
+func (x *Credential) GetPortals() []string {
+	if x != nil {
+		return x.Portals
+	}
+	return nil
 }
 
 // SaveCredential adds a credential to a user, or replaces the one with its name.
@@ -4418,6 +4434,7 @@ type CreateJob struct {
 	FailedBy      string      `protobuf:"bytes,173,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`                 // with failure: the job or sweep whose failure is the only cause
 	IgnoredFields string      `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`  // of the request, as a text for its user; from level 8
 	MoreMemory    *bool       `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`    // after a kill for memory; absent: the definition decides; from level 11
+	Portals       []string    `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                   // origins of the portals whose tokens have asked for it; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4655,6 +4672,13 @@ func (x *CreateJob) GetMoreMemory() bool {
 	return false
 }
 
+func (x *CreateJob) GetPortals() []string {
+	if x != nil {
+		return x.Portals
+	}
+	return nil
+}
+
 // UpdateJob changes a job. Parameters and inputs can change only in PENDING, run_limit_seconds until the job ends, and
 // the destruction time until it has come.
 type UpdateJob struct {
@@ -4672,6 +4696,7 @@ type UpdateJob struct {
 	SiteChoice      *SiteChoice            `protobuf:"bytes,62,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`         // replaces, when present; only in PENDING
 	ReadVersion     uint64                 `protobuf:"varint,63,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"`     // of the draft from which the new values were made; 0: any
 	MoreMemory      *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"` // as in CreateJob; only in PENDING
+	Portals         []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                // are added to those of CreateJob; from level 12
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -4797,11 +4822,19 @@ func (x *UpdateJob) GetMoreMemory() bool {
 	return false
 }
 
+func (x *UpdateJob) GetPortals() []string {
+	if x != nil {
+		return x.Portals
+	}
+	return nil
+}
+
 // RunJob queues a job that is PENDING or HELD. If the job is already QUEUED, nothing changes and the result is OK. In
 // every other phase it is ILLEGAL_PHASE.
 type RunJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Portals       []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"` // are added to those of CreateJob; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4841,6 +4874,13 @@ func (x *RunJob) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *RunJob) GetPortals() []string {
+	if x != nil {
+		return x.Portals
+	}
+	return nil
 }
 
 // AbortJob ends a job for its user at once. An open attempt is marked as "cancelling" until CloseAttempt. If the job
@@ -8551,6 +8591,7 @@ type SetAccess struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Users         []string               `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"` // at most 500 users and groups
 	Groups        []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
+	ByOperator    bool                   `protobuf:"varint,600,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"` // authors cannot change the rule, unless it is empty; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8611,6 +8652,13 @@ func (x *SetAccess) GetGroups() []string {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *SetAccess) GetByOperator() bool {
+	if x != nil {
+		return x.ByOperator
+	}
+	return false
 }
 
 // RecordLogin writes a login, or failed attempts to log in, to the audit log.
@@ -9387,6 +9435,7 @@ type AddLink struct {
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`         // 10 lower-case letters and digits
 	Sha256        []byte                 `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"` // of its secret
 	ExpiresUs     int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Transfers     bool                   `protobuf:"varint,600,opt,name=transfers,proto3" json:"transfers,omitempty"` // its visitors can have results sent that stay at a site; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9447,6 +9496,13 @@ func (x *AddLink) GetExpiresUs() int64 {
 		return x.ExpiresUs
 	}
 	return 0
+}
+
+func (x *AddLink) GetTransfers() bool {
+	if x != nil {
+		return x.Transfers
+	}
+	return false
 }
 
 // RevokeLink ends a link.
@@ -11362,12 +11418,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"byOperator\x12\x15\n" +
 	"\x06due_us\x18\x04 \x01(\x03R\x05dueUs\"!\n" +
 	"\tFreeAlias\x12\x14\n" +
-	"\x05alias\x18\x01 \x01(\tR\x05alias\"J\n" +
+	"\x05alias\x18\x01 \x01(\tR\x05alias\"l\n" +
 	"\n" +
 	"GrantSites\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03add\x18\x02 \x03(\tR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x03(\tR\x06remove\"@\n" +
+	"\x06remove\x18\x03 \x03(\tR\x06remove\x12 \n" +
+	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
+	"byOperator\"@\n" +
 	"\aMigrate\x12\x16\n" +
 	"\x06finish\x18\x01 \x01(\bR\x06finish\x12\x1d\n" +
 	"\n" +
@@ -11461,7 +11519,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x05Retry\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x05R\x03max\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\tR\x04lost\"\x8d\x02\n" +
+	"\x04lost\x18\x03 \x01(\tR\x04lost\"\xa8\x02\n" +
 	"\n" +
 	"Credential\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -11473,7 +11531,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"expires_us\x18\a \x01(\x03R\texpiresUs\x125\n" +
 	"\x06secret\x18\b \x01(\v2\x1d.consort.command.v1.ParameterR\x06secret\x12\x1b\n" +
-	"\tstored_us\x18\t \x01(\x03R\bstoredUs\"\x81\x01\n" +
+	"\tstored_us\x18\t \x01(\x03R\bstoredUs\x12\x19\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportals\"\x81\x01\n" +
 	"\x0eSaveCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12>\n" +
 	"\n" +
@@ -11486,7 +11545,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"SiteChoice\x12\x16\n" +
 	"\x06wanted\x18\x01 \x03(\tR\x06wanted\x12\x18\n" +
-	"\aavoided\x18\x02 \x03(\tR\aavoided\"\xe5\b\n" +
+	"\aavoided\x18\x02 \x03(\tR\aavoided\"\x80\t\n" +
 	"\tCreateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -11524,8 +11583,9 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\tfailed_by\x18\xad\x01 \x01(\tR\bfailedBy\x12&\n" +
 	"\x0eignored_fields\x18\xe6\x01 \x01(\tR\rignoredFields\x12%\n" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
-	"moreMemory\x88\x01\x01B\x0e\n" +
-	"\f_more_memory\"\x8a\x05\n" +
+	"moreMemory\x88\x01\x01\x12\x19\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportalsB\x0e\n" +
+	"\f_more_memory\"\xa5\x05\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
 	"\x0eset_parameters\x18\x02 \x03(\v2\x1d.consort.command.v1.ParameterR\rsetParameters\x128\n" +
@@ -11542,15 +11602,17 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"siteChoice\x12!\n" +
 	"\fread_version\x18? \x01(\x04R\vreadVersion\x12%\n" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bH\x05R\n" +
-	"moreMemory\x88\x01\x01B\b\n" +
+	"moreMemory\x88\x01\x01\x12\x19\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportalsB\b\n" +
 	"\x06_labelB\x14\n" +
 	"\x12_run_limit_secondsB\x11\n" +
 	"\x0f_destruction_usB\t\n" +
 	"\a_notifyB\v\n" +
 	"\t_priorityB\x0e\n" +
-	"\f_more_memory\"\x18\n" +
+	"\f_more_memory\"3\n" +
 	"\x06RunJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"H\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportals\"H\n" +
 	"\bAbortJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
@@ -11883,12 +11945,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\"1\n" +
 	"\vRevokeToken\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\xa7\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\xc9\x01\n" +
 	"\tSetAccess\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".consort.command.v1.SetAccess.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x12\x16\n" +
-	"\x06groups\x18\x04 \x03(\tR\x06groups\" \n" +
+	"\x06groups\x18\x04 \x03(\tR\x06groups\x12 \n" +
+	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
+	"byOperator\" \n" +
 	"\x04Kind\x12\x0e\n" +
 	"\n" +
 	"DEFINITION\x10\x00\x12\b\n" +
@@ -11950,13 +12014,14 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\n" +
 	"add_groups\x18\x03 \x03(\tR\taddGroups\x12!\n" +
 	"\fremove_users\x18\x04 \x03(\tR\vremoveUsers\x12#\n" +
-	"\rremove_groups\x18\x05 \x03(\tR\fremoveGroups\"b\n" +
+	"\rremove_groups\x18\x05 \x03(\tR\fremoveGroups\"\x81\x01\n" +
 	"\aAddLink\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sha256\x18\x03 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
-	"expires_us\x18\x04 \x01(\x03R\texpiresUs\".\n" +
+	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x1d\n" +
+	"\ttransfers\x18\xd8\x04 \x01(\bR\ttransfers\".\n" +
 	"\n" +
 	"RevokeLink\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x0e\n" +

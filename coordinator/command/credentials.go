@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"time"
 
 	"consort/shared/definition"
@@ -33,4 +34,22 @@ func (c *Credential) HasExpired(now time.Time) bool {
 func (c *Command) usesCredentials() bool {
 	return c.GetSaveCredential() != nil || c.GetDeleteCredential() != nil || c.GetGrantLeases().GetKeyExposed() ||
 		c.GetFailAttempt().GetClass() == string(definition.ClassCredential)
+}
+
+// namesPortals reports whether a command says which portals have asked for a job, or may use a credential.
+func (c *Command) namesPortals() bool {
+	names := func(job *CreateJob) bool { return len(job.GetPortals()) > 0 }
+	return names(c.GetCreateJob()) || slices.ContainsFunc(c.GetStartRows().GetJobs(), names) ||
+		len(c.GetUpdateJob().GetPortals())+len(c.GetRunJob().GetPortals()) > 0 ||
+		len(c.GetSaveCredential().GetCredential().GetPortals()) > 0
+}
+
+// RefusedPortal returns the first of the portals of a job that may not use the credential, or "".
+func (c *Credential) RefusedPortal(portals []string) string {
+	for _, origin := range portals {
+		if !slices.Contains(c.GetPortals(), origin) {
+			return origin
+		}
+	}
+	return ""
 }

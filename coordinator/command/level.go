@@ -46,6 +46,9 @@ func (c *Command) NeededLevel() uint32 {
 	case slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).hasMode),
 		c.facts().GetUsage().GetNodeMemoryBytes() != 0:
 		return LevelThirdRelease
+	case c.namesPortals(), c.GetAddLink().GetTransfers(), c.GetSetAccess().GetByOperator(),
+		c.GetGrantSites().GetByOperator():
+		return LevelThirdRelease
 	case c.usesCheckpoints(), c.usesMoreMemory():
 		return LevelLongJobs
 	case c.usesStays():

@@ -374,10 +374,16 @@ func (t *tx) setAccess(c *command.SetAccess) *command.Result {
 			return refuse(command.Result_NOT_FOUND, "there is no group %.64q", group)
 		}
 	}
-	return t.saveAccount(keyAccess(c.Kind, name), &Access{
-		Kind: c.Kind, Name: name, Users: uniqueNames(c.Users), Groups: uniqueNames(c.Groups),
-		Sites: t.access(c.Kind, name).Sites,
-	})
+	rule, users, groups := t.access(c.Kind, name), uniqueNames(c.Users), uniqueNames(c.Groups)
+	if rule.ByOperator && !c.ByOperator {
+		if slices.Equal(users, rule.Users) && slices.Equal(groups, rule.Groups) {
+			return new(command.Result)
+		}
+		return refuse(command.Result_STOPPED, "an operator has set who may use %s; ask an operator to change that", name)
+	}
+	rule.Users, rule.Groups = users, groups
+	rule.ByOperator = c.ByOperator && rule.IsRestricted()
+	return t.saveAccount(keyAccess(c.Kind, name), rule)
 }
 
 // restrictedName returns the name of the site or definition of a rule. A definition can be given by an alias.

@@ -61,9 +61,11 @@ func (t *tx) saveCredential(c *command.SaveCredential) *command.Result {
 	if old == nil {
 		action = "create"
 	}
-	t.audit(&AuditEntry{
-		Action: action, Kind: "credential", Name: next.Name, User: u.Name, Details: "sites: " + strings.Join(next.Sites, ", "),
-	})
+	details := "sites: " + strings.Join(next.Sites, ", ")
+	if len(next.Portals) > 0 {
+		details += "; portals: " + strings.Join(next.Portals, ", ")
+	}
+	t.audit(&AuditEntry{Action: action, Kind: "credential", Name: next.Name, User: u.Name, Details: details})
 	return t.storeAccount(keyUser(u.Name), u)
 }
 

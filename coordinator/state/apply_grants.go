@@ -28,8 +28,22 @@ func (t *tx) grantSites(c *command.GrantSites) *command.Result {
 	if len(rule.Sites) > maxNames {
 		return refuse(command.Result_TOO_LARGE, "at most %d sites can have access to a definition", maxNames)
 	}
-	if slices.Equal(rule.Sites, before) {
+	decided := rule.OperatorSites
+	if c.ByOperator {
+		rule.OperatorSites = uniqueNames(slices.Concat(decided, c.Add, c.Remove))
+	}
+	if slices.Equal(rule.Sites, before) && len(rule.OperatorSites) == len(decided) {
 		return new(command.Result) // repeated
+	}
+	for _, site := range decided {
+		switch {
+		case c.ByOperator || slices.Contains(before, site) == slices.Contains(rule.Sites, site):
+		case t.principal == command.PrincipalLeader: // the migration must go on
+			return new(command.Result)
+		default:
+			return refuse(command.Result_STOPPED,
+				"an operator has decided on the access of site %s to %s; ask an operator to change that", site, name)
+		}
 	}
 
 	for _, change := range []struct {

@@ -39,7 +39,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 	}
 	spec := &Spec{Parameters: c.Parameters, Inputs: c.Inputs, Resources: c.Resources, Retry: c.Retry,
 		SiteChoice: c.SiteChoice, CoordinatorVersion: c.CoordinatorVersion, IgnoredFields: c.IgnoredFields,
-		MoreMemory: c.MoreMemory}
+		MoreMemory: c.MoreMemory, Portals: c.Portals}
 	if refusal := checkSpec(spec); refusal != nil {
 		return refusal
 	}
@@ -304,6 +304,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 		if refusal := t.updateSpec(after, c); refusal != nil {
 			return refusal
 		}
+		t.addPortals(j.Id, c.Portals)
 		added := t.countInputs(after, oldInputs, t.spec(j.Id).Inputs)
 		if refusal := t.checkUsage(before, after, added); refusal != nil {
 			return refusal
@@ -416,6 +417,7 @@ func (t *tx) runJob(c *command.RunJob) *command.Result {
 	t.queueJob(after)
 	after.Reason, after.Failure, after.FailedAttempts, after.NotBeforeUs = "", nil, 0, 0
 	after.FruitlessParts = 0
+	t.addPortals(j.Id, c.Portals)
 	t.awaitInputs(after, t.spec(j.Id))
 	if refusal := t.checkUsage(before, after, 0); refusal != nil {
 		return refusal

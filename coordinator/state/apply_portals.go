@@ -140,3 +140,12 @@ func refuseApplicationUser(u *User) *command.Result {
 	return refuse(command.Result_REFUSED, "%.150q is a user of the application %s, and can only be used with its token",
 		u.Name, u.Application)
 }
+
+// addPortals notes that the tokens of portals have changed or run a job.
+func (t *tx) addPortals(job string, origins []string) {
+	if len(origins) > 0 {
+		spec := t.spec(job)
+		spec.Portals = uniqueNames(slices.Concat(spec.Portals, origins))
+		t.put(keySpec(job), spec)
+	}
+}

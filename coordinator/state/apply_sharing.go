@@ -164,7 +164,9 @@ func (t *tx) addLink(c *command.AddLink) *command.Result {
 			}
 			s.Links = slices.Delete(s.Links, ended, ended+1)
 		}
-		s.Links = append(s.Links, &Link{Id: c.Id, Sha256: c.Sha256, CreatedUs: t.now, ExpiresUs: c.ExpiresUs})
+		s.Links = append(s.Links, &Link{
+			Id: c.Id, Sha256: c.Sha256, CreatedUs: t.now, ExpiresUs: c.ExpiresUs, Transfers: c.Transfers,
+		})
 		return nil
 	})
 }

@@ -1308,6 +1308,7 @@ type Spec struct {
 	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
 	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
 	FormerLogs         []*command.LogFile     `protobuf:"bytes,210,rep,name=former_logs,json=formerLogs,proto3" json:"former_logs,omitempty"`                       // of an imported job; see command.ImportedJob
+	Portals            []string               `protobuf:"bytes,600,rep,name=portals,proto3" json:"portals,omitempty"`                                               // as in CreateJob. It gets only credentials that all of them may use
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1415,6 +1416,13 @@ func (x *Spec) GetMoreMemory() bool {
 func (x *Spec) GetFormerLogs() []*command.LogFile {
 	if x != nil {
 		return x.FormerLogs
+	}
+	return nil
+}
+
+func (x *Spec) GetPortals() []string {
+	if x != nil {
+		return x.Portals
 	}
 	return nil
 }
@@ -4275,7 +4283,9 @@ type Access struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Users         []string               `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
 	Groups        []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
-	Sites         []string               `protobuf:"bytes,5,rep,name=sites,proto3" json:"sites,omitempty"` // of a definition: see command.GrantSites
+	Sites         []string               `protobuf:"bytes,5,rep,name=sites,proto3" json:"sites,omitempty"`                                        // of a definition: see command.GrantSites
+	ByOperator    bool                   `protobuf:"varint,600,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`         // an operator has set users and groups; from level 12
+	OperatorSites []string               `protobuf:"bytes,601,rep,name=operator_sites,json=operatorSites,proto3" json:"operator_sites,omitempty"` // whose grant an operator has given or ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4341,6 +4351,20 @@ func (x *Access) GetGroups() []string {
 func (x *Access) GetSites() []string {
 	if x != nil {
 		return x.Sites
+	}
+	return nil
+}
+
+func (x *Access) GetByOperator() bool {
+	if x != nil {
+		return x.ByOperator
+	}
+	return false
+}
+
+func (x *Access) GetOperatorSites() []string {
+	if x != nil {
+		return x.OperatorSites
 	}
 	return nil
 }
@@ -4617,6 +4641,7 @@ type Link struct {
 	CreatedUs     int64                  `protobuf:"varint,3,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	ExpiresUs     int64                  `protobuf:"varint,4,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
 	RevokedUs     int64                  `protobuf:"varint,5,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"` // 0: not revoked
+	Transfers     bool                   `protobuf:"varint,600,opt,name=transfers,proto3" json:"transfers,omitempty"`                // as in AddLink
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4684,6 +4709,13 @@ func (x *Link) GetRevokedUs() int64 {
 		return x.RevokedUs
 	}
 	return 0
+}
+
+func (x *Link) GetTransfers() bool {
+	if x != nil {
+		return x.Transfers
+	}
+	return false
 }
 
 // EndedJobs counts the jobs of an owner in a final phase, without archived and deleted ones.
@@ -5425,7 +5457,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\"9\n" +
 	"\aFailure\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\xe2\x04\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\"\xfd\x04\n" +
 	"\x04Spec\x12=\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\v2\x1d.consort.command.v1.ParameterR\n" +
@@ -5442,7 +5474,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\vmore_memory\x18\xa4\x03 \x01(\bH\x00R\n" +
 	"moreMemory\x88\x01\x01\x12=\n" +
 	"\vformer_logs\x18\xd2\x01 \x03(\v2\x1b.consort.command.v1.LogFileR\n" +
-	"formerLogsB\x0e\n" +
+	"formerLogs\x12\x19\n" +
+	"\aportals\x18\xd8\x04 \x03(\tR\aportalsB\x0e\n" +
 	"\f_more_memory\"C\n" +
 	"\fGatheredPart\x123\n" +
 	"\aresults\x18\x01 \x03(\v2\x19.consort.command.v1.InputR\aresults\"N\n" +
@@ -5739,13 +5772,16 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aSession\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x17\n" +
-	"\x06origin\x18\xc8\x01 \x01(\tR\x06origin\"\x98\x01\n" +
+	"\x06origin\x18\xc8\x01 \x01(\tR\x06origin\"\xe2\x01\n" +
 	"\x06Access\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".consort.command.v1.SetAccess.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12\x14\n" +
-	"\x05sites\x18\x05 \x03(\tR\x05sites\"\xc9\x01\n" +
+	"\x05sites\x18\x05 \x03(\tR\x05sites\x12 \n" +
+	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
+	"byOperator\x12&\n" +
+	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xc9\x01\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
@@ -5768,7 +5804,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\aSharing\x12\x14\n" +
 	"\x05users\x18\x01 \x03(\tR\x05users\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12,\n" +
-	"\x05links\x18\x03 \x03(\v2\x16.consort.state.v1.LinkR\x05links\"\x8b\x01\n" +
+	"\x05links\x18\x03 \x03(\v2\x16.consort.state.v1.LinkR\x05links\"\xaa\x01\n" +
 	"\x04Link\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12\x1d\n" +
@@ -5777,7 +5813,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\n" +
 	"expires_us\x18\x04 \x01(\x03R\texpiresUs\x12\x1d\n" +
 	"\n" +
-	"revoked_us\x18\x05 \x01(\x03R\trevokedUs\"M\n" +
+	"revoked_us\x18\x05 \x01(\x03R\trevokedUs\x12\x1d\n" +
+	"\ttransfers\x18\xd8\x04 \x01(\bR\ttransfers\"M\n" +
 	"\tEndedJobs\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05phase\x18\x02 \x01(\tR\x05phase\x12\x14\n" +
