@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -41,6 +42,8 @@ type Principal struct {
 	Unrestricted bool
 	// Token is the id of the token with which the request was sent; empty if there was none.
 	Token string
+	// Portal is the origin of the page that has got this token; empty for other tokens.
+	Portal string
 	// Client is the IP address from which the request came; empty if it is unknown.
 	Client string
 	// Link is the HashToken of the secret of a link to a job, if the browser has opened one. It gives the right to read this
@@ -107,6 +110,8 @@ type Config struct {
 	AnonymousOperator bool
 	// AnonymousAuthor lets such an operator also upload definitions, and so run any program at sites that trust authors.
 	AnonymousAuthor bool
+	// PublicCodes lets callers without credentials list the codes, although they cannot run them.
+	PublicCodes bool
 	// OwnSite is a site in the same process (consort dev). It needs no grants. It may be empty.
 	OwnSite string
 }
@@ -117,12 +122,15 @@ type Guard struct {
 	accounts  *state.Accounts
 	passwords *passwords
 	doubtful  *passwords // for AuthenticateDoubtful
+	tokenLike *passwords // for passwords that have the form of a token
 }
 
 // New returns a Guard.
 func New(cfg Config, accounts *state.Accounts) *Guard {
-	g := &Guard{cfg, accounts, newPasswords(), newPasswords()}
-	g.doubtful.familiar, g.doubtful.others = g.passwords.familiar, g.passwords.others // one limit for the memory
+	g := &Guard{cfg, accounts, newPasswords(), newPasswords(), newPasswords()}
+	for _, other := range []*passwords{g.doubtful, g.tokenLike} {
+		other.familiar, other.others = g.passwords.familiar, g.passwords.others // one limit for the memory
+	}
 	return g
 }
 
@@ -164,16 +172,23 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 		return g.applicationUser(token, user, now)
 	case token != nil && (user == "" || user == token.User || user == g.accounts.User(token.User).GetFormer().GetName()):
 		return g.principalOf(token, now)
+	case tokenForm.MatchString(password):
+		// An application sends the names of its own users, which can be those of other people here. So its unknown token
+		// has counters of its own, and delays nobody's login.
+		g = &Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.tokenLike}
 	}
 	return g.CheckPassword(ctx, user, password, client, now)
 }
+
+// tokenForm matches the tokens that Consort makes, also with the line end of their file.
+var tokenForm = regexp.MustCompile(`^[A-Z2-7]{26}\s*$`)
 
 // AuthenticateDoubtful is Authenticate for a header that may be meant for a proxy. Its wrong passwords have a counter
 // of their own: they limit guessing in the same way, but do not delay other logins.
 func (g *Guard) AuthenticateDoubtful(
 	ctx context.Context, authorization, client string, now time.Time,
 ) (Principal, error) {
-	other := Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.doubtful}
+	other := Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.doubtful, tokenLike: g.tokenLike}
 	return other.Authenticate(ctx, authorization, client, now)
 }
 
@@ -259,7 +274,7 @@ func (g *Guard) principalOf(t *state.Token, now time.Time) (Principal, error) {
 	case user == nil || user.Disabled:
 		return Principal{}, errDisabled
 	}
-	return Principal{Name: t.User, Token: t.Id}, nil
+	return Principal{Name: t.User, Token: t.Id, Portal: t.Session.GetOrigin()}, nil
 }
 
 var errDisabled = fmt.Errorf("%w: the account is disabled", ErrBadCredentials)

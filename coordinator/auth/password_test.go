@@ -141,3 +141,18 @@ func TestGuessing(t *testing.T) {
 		t.Errorf("after the pause: %v", err)
 	}
 }
+
+// TestUnknownTokenDelaysNoLogin: an application sends names that can be those of other people.
+func TestUnknownTokenDelaysNoLogin(t *testing.T) {
+	g, _ := guardWithPasswords(t)
+	var err error
+	for range 12 {
+		_, err = g.Authenticate(t.Context(), basic("ada:ABCDEFGHIJKLMNOPQRSTUVWXY2"), "1.1.1.1", now)
+	}
+	if retry := new(auth.RetryError); !errors.As(err, &retry) {
+		t.Errorf("the last try gave %v, want a delay, because it can be a guess of a password", err)
+	}
+	if _, err := g.CheckPassword(t.Context(), "ada", adaPassword, "2.2.2.2", now); err != nil {
+		t.Errorf("ada cannot log in: %v", err)
+	}
+}

@@ -51,6 +51,9 @@ const (
 	Import                         // Cluster: add the jobs and accounts of another system
 
 	ManageCredentials // User: list, store and remove the user's logins at archives
+	UseKeys           // Job: read the keys in its URLs, and use them in a new job. Not even operators may
+	SendResults       // Job: have its results sent that stay at their site
+	ListDefinitions   // Cluster: list those definitions for which the principal has ReadDefinition
 )
 
 // scopes are the actions for which a token can be used. Tokens of the scope "all", and principals without a token, can
@@ -59,11 +62,12 @@ var scopes = map[string][]Action{
 	state.ScopeBackup: {Backup},
 	state.ScopeRead: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
-		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount,
+		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, SendResults, ListDefinitions,
 	},
 	state.ScopeJobs: {
 		ReadJob, ReadSources, ReadPlace, ListJobs, ListAllJobs, ReadDefinition, ReadUse, ReadSites, ReadAccounts, ReadAudit,
 		ReadCluster, ReadAttention, ReadUsage, ReadDrafts, ReadOwnAccount, CreateJob, ChangeJob, ShareJob, RetractAny,
+		UseKeys, SendResults, ListDefinitions,
 	},
 }
 
@@ -147,9 +151,22 @@ func (g *Guard) SiteReads(v *state.View, site string) (func(name, version string
 	return func(name, version string) bool { return g.accounts.SiteMayRead(site, name, version) }, nil
 }
 
+// MayTestAt reports whether the tests of a version may run at a site. They run what the publisher has written, so the
+// site's access rule must allow the publisher. A version from the configuration was published by no user.
+func (g *Guard) MayTestAt(publisher, site string) bool {
+	user := g.accounts.User(publisher)
+	return user == nil || slices.Contains(user.Roles, state.RoleOperator) ||
+		g.isListed(OwnerOf(publisher), &account{user}, Site(site))
+}
+
 // Stops reports whether the changes of p are those of an operator, which authors cannot undo, at a feature level.
 func (g *Guard) Stops(p Principal, level uint32) bool {
 	return level >= command.LevelRights && g.Allow(p, StopDefinition, Cluster) == nil
+}
+
+// SetsLastingRules is Stops for the access rules and grants of definitions.
+func (g *Guard) SetsLastingRules(p Principal, level uint32) bool {
+	return level >= command.LevelThirdRelease && g.Stops(p, level)
 }
 
 // isInScope reports whether the token of the request can be used for an action. It cannot after it was revoked, also in
@@ -173,11 +190,11 @@ func (g *Guard) isInScope(p Principal, a Action, o Object) bool {
 // user's own jobs of them. Such a token cannot share a job, because the reader's access would outlast the token.
 func isWithinCodes(codes []string, p Principal, a Action, o Object) bool {
 	switch a {
-	case ListJobs, ReadSites: // lists of jobs must apply Guard.Codes
+	case ListJobs, ReadSites, ListDefinitions: // lists of jobs must apply Guard.Codes
 		return true
 	case CreateJob, ReadDefinition:
 		return o.kind == clusterObject || slices.Contains(codes, o.name)
-	case ReadJob, ChangeJob:
+	case ReadJob, ChangeJob, UseKeys, SendResults:
 		return !o.gone && o.name == p.Name && slices.Contains(codes, o.code)
 	}
 	return false
@@ -192,7 +209,7 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return a == CreateJob || a == ReadDefinition
 	}
 	user := g.userOf(p)
-	if user.has(state.RoleOperator) {
+	if user.has(state.RoleOperator) && a != UseKeys {
 		return true
 	}
 	auditor := user.has(state.RoleAuditor)
@@ -203,6 +220,15 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return auditor || g.isListed(p, user, o)
 	case ListJobs, ReadSites, ReadOwnAccount:
 		return allowed
+	case ListDefinitions:
+		return allowed || g.cfg.PublicCodes
+	case UseKeys:
+		return allowed && !o.gone && o.name == p.Owner()
+	case SendResults:
+		if !o.sharing.FindLink(p.Link).GetTransfers() {
+			p.Link = ""
+		}
+		return g.hasRight(p, ReadJob, o)
 	case ListAllJobs, ReadAccounts, ReadCluster:
 		return auditor
 	case ReadJob:
