@@ -245,6 +245,7 @@ func (s *Server) buildServices(context.Context) error {
 	if err := s.checkAuthority(); err != nil {
 		return err
 	}
+	s.cfg.Auth.PublicCodes = s.cfg.Web.PublicCodes
 	guard := auth.New(s.cfg.Auth, s.state.Accounts())
 
 	s.log = &replicatedLog{replica: s.replica, files: s.allFiles, level: s.state.Level, wallClock: s.cfg.WallClock}
@@ -332,7 +333,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Log: s.log, State: s.state, Specs: s.jobs, Files: s.allFiles, Uploads: s.uploads, Definitions: s.definitions,
 		Presence: s.presence, Replica: s.replica, Live: s.live, Hub: s.hub, Logger: s.cfg.Logger.With("part", "attempts"),
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
-		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun,
+		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress,
 		MostMemory: func(needs *shape.Needs, wanted int64, features []string) int64 {
 			return s.scheduler.MostMemory(needs, wanted, features) // the scheduler is built later
@@ -352,7 +353,7 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 	s.scheduler.Share(s.replica)
 	s.tester = sitetests.New(sitetests.Config{
 		Log: s.log, State: s.state, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
-		Hub: s.hub, Logger: s.cfg.Logger.With("part", "tests"), Now: s.log.now,
+		Hub: s.hub, Logger: s.cfg.Logger.With("part", "tests"), Now: s.log.now, Guard: guard,
 	})
 	s.housekeeper = housekeeping.New(housekeeping.Config{
 		Log: s.log, State: s.state, Leases: s.attempts, Files: s.files, Uploads: s.uploads, Presence: s.presence,

@@ -112,6 +112,7 @@ var changes = map[route][]string{
 	{"PUT", "/api/v1/credentials/:name"}:    {`{"prefixes":["https://a.example/"],"sites":[]}`}, // refused, like a token
 	{"PATCH", "/api/v1/credentials/:name"}:  {`{"sites":["paris"]}`},
 	{"DELETE", "/api/v1/credentials/:name"}: {""},
+	{"POST", "/account/portals"}:            {"origin=" + portalOrigin + "&credential=eso"},
 	{"POST", "/account/credentials"}:        {"do=change&name=eso&site=paris", "do=remove&name=eso"},
 
 	{"OPTIONS", "/api/v1/uploads"}:    {""},

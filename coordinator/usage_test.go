@@ -145,7 +145,7 @@ func TestBudgetLetsJobsWait(t *testing.T) {
 		if leases := w.lyon.Poll(1, 5).Leases; len(leases) > 0 {
 			t.Fatalf("a job has started above the budget: %+v", leases)
 		}
-		w.WantReason(waiting, "the group radio has used up its budget of 10 core hours", "an operator raises the budget")
+		w.WantReason(waiting, "owner has used up its budget for", "an operator raises the budget")
 		w.WantWords(w.change(http.StatusOK, "GET /attention", ""), `"kind":"budget"`, `"group":"radio"`)
 		w.spend(coordtest.Bob, w.lyon, 1)
 		w.WantPhase(running, "EXECUTING")
@@ -167,7 +167,7 @@ func TestBudgetLetsJobsWait(t *testing.T) {
 			t.Fatalf("a job has started above the budget for its site: %+v", leases)
 		}
 		w.WantWords(w.GetAs(coordtest.Alice, "/api/v1/jobs/"+coordtest.JobID(elsewhere)+"/why").Text(),
-			`"rule":"budget"`, "has used up its budget of 10 core hours at paris")
+			`"rule":"budget"`, "owner has used up its budget for")
 		w.lyon.TakeLease().Commit(halfBusy(1), coordtest.MainOutput("42"))
 		w.spend(coordtest.Bob, w.Site, 1)
 	})

@@ -221,6 +221,7 @@ func (s *Service) SetAccess(ctx context.Context, p auth.Principal, rule *command
 	if err := s.mayManage(p, rule.Kind, rule.Name); err != nil {
 		return err
 	}
+	rule.ByOperator = rule.Kind == command.SetAccess_DEFINITION && s.cfg.Guard.SetsLastingRules(p, s.cfg.State.Level())
 	return s.propose(ctx, p, rule)
 }
 

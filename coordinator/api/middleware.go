@@ -174,6 +174,9 @@ func (s *Server) prepareAnswer(c *fiber.Ctx) error {
 	page.SetBrand(c, &s.cfg.Brand)
 	info.Announcement, info.TempDir = s.cfg.Announcement, s.cfg.TempDir
 	c.SetUserContext(jobs.WithBase(c.UserContext(), base))
+	if c.Method() == fiber.MethodHead {
+		c.SetUserContext(jobs.OnlyLooking(c.UserContext()))
+	}
 	return c.Next()
 }
 

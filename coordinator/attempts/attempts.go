@@ -73,6 +73,7 @@ type Config struct {
 	Log         command.Log
 	Replica     *replica.Replica // polls and confirmations go to its leader
 	Node        string           // id of this node
+	PagesURL    func() string    // address of the web pages, without a trailing slash
 	Port        *peer.Port       // calls about an upload go to the node that has its files
 	State       State
 	Specs       Specs

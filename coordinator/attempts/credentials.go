@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -65,6 +66,12 @@ func (s *Service) Credential(ctx context.Context, a Attempt, name string) (*site
 	c := neededCredential(s.cfg.State.Accounts().User(j.Owner), spec, name)
 	if problem := s.credentialProblem(c, name, site); problem != "" {
 		return &siteapi.Credential{Problem: problem}, nil
+	}
+	if origin := c.RefusedPortal(spec.Portals); origin != "" {
+		return &siteapi.Credential{Problem: fmt.Sprintf(
+			"the portal %s has asked for this job, and may not use the credential %s; the job's owner can allow that at %s",
+			origin, name, s.cfg.PagesURL()+userapi.ConsentPath),
+		}, nil
 	}
 	values, err := s.cfg.Specs.SecretValues(c.Secret)
 	switch {

@@ -204,13 +204,15 @@ func (s *Service) restartJobs(ctx context.Context, p auth.Principal, name string
 	}
 
 	all := s.Accounts.User(p.Owner()).GetCredentials()
-	needsIt := func(in *command.Input) bool {
-		c, _ := command.CredentialFor(all, in.Url)
-		return c.GetName() == name
+	mayGetIt := func(j *jobs.Job) bool {
+		return slices.ContainsFunc(j.Spec.Inputs, func(in *command.Input) bool {
+			c, _ := command.CredentialFor(all, in.Url)
+			return c.GetName() == name && c.RefusedPortal(j.Spec.Portals) == ""
+		})
 	}
 	for _, id := range slices.Backward(held) { // the oldest first
 		j, err := s.Jobs.Get(ctx, p, "", id)
-		if err == nil && (uws.Phase(j.Phase) != uws.Held || !slices.ContainsFunc(j.Spec.Inputs, needsIt)) {
+		if err == nil && (uws.Phase(j.Phase) != uws.Held || !mayGetIt(j)) {
 			continue
 		}
 		if err == nil {

@@ -274,8 +274,11 @@ func (s *Service) Find(p auth.Principal, ref string) (*Published, error) {
 }
 
 // List returns the current version of every definition that p may use, by name. It leaves out withdrawn and removed
-// ones.
+// ones. It fails with auth.ErrUnauthenticated if p must log in to see which there are.
 func (s *Service) List(p auth.Principal) ([]*Published, error) {
+	if err := s.guard.Allow(p, auth.ListDefinitions, auth.Cluster); err != nil {
+		return nil, err
+	}
 	return s.listRemaining(func(r *state.Definition) bool {
 		return !r.IsWithdrawn() && s.guard.MayReadVersion(p, r.Name, r.Version)
 	})

@@ -89,10 +89,13 @@ func (s *Service) Grant(ctx context.Context, p auth.Principal, name, site string
 	if strings.Contains(name, "@") {
 		return fmt.Errorf("%w: access is for all versions of a code; write only %s", command.ErrInvalid, d.Name)
 	}
+	body := &command.GrantSites{Name: d.Name, ByOperator: s.guard.SetsLastingRules(p, s.state.Level())}
 	if granted {
-		return s.change(ctx, p, &command.GrantSites{Name: d.Name, Add: []string{site}})
+		body.Add = []string{site}
+	} else {
+		body.Remove = []string{site}
 	}
-	return s.change(ctx, p, &command.GrantSites{Name: d.Name, Remove: []string{site}})
+	return s.change(ctx, p, body)
 }
 
 // GrantedSites returns the sites that have access to a definition.

@@ -5,7 +5,6 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/shape"
-	"consort/shared/prov"
 	"consort/shared/userapi"
 )
 
@@ -60,9 +59,7 @@ func (j *Job) inputViews() []userapi.Input {
 		case in.Source == command.Input_URL:
 			view.Source = "url"
 		}
-		if url := cmp.Or(in.Url, in.FormerUrl); url != "" {
-			view.FromURL = prov.PublicURL(url)
-		}
+		view.FromURL = cmp.Or(in.Url, in.FormerUrl)
 		views = append(views, view)
 	}
 	return views

@@ -33,7 +33,7 @@ func (s *Service) Run(ctx context.Context, p auth.Principal, list, id string) er
 			return err
 		}
 	}
-	_, err = command.Do(ctx, s.cfg.Log, p.Command(&command.RunJob{Id: id}))
+	_, err = command.Do(ctx, s.cfg.Log, p.Command(&command.RunJob{Id: id, Portals: s.PortalsOf(p)}))
 	return err
 }
 
@@ -172,7 +172,7 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	if err := s.holdUploadedAgain(ctx, p, r.Uploads); err != nil {
 		return nil, err
 	}
-	body := &command.UpdateJob{Id: id, ReadVersion: j.Version, SetInputs: checked.namedInputs(r)}
+	body := &command.UpdateJob{Id: id, ReadVersion: j.Version, SetInputs: checked.namedInputs(r), Portals: s.PortalsOf(p)}
 	if len(checked.parameters) > 0 {
 		set, err := s.encryptSecrets(ctx, checked.parameters)
 		if err != nil {

@@ -199,6 +199,7 @@ func (s *Service) prepare(
 		MaxRetentionSeconds: seconds(d.Retention.Max),
 		Retry:               retryPolicy(d),
 		Run:                 r.Run,
+		Portals:             s.PortalsOf(p),
 	}
 	setSettings(body, r.Values)
 	body.IgnoredFields = listIgnored(r.Ignored)

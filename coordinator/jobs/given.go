@@ -7,6 +7,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/prov"
 )
 
 // Given is what distinguishes a job from others of its code in a list.
@@ -56,7 +57,7 @@ func (s *Service) mainFiles(p auth.Principal, j *state.Job, inputs []*command.In
 	for _, declared := range code.Inputs {
 		for _, in := range inputs {
 			isKnown := knowsAll || in.Source != command.Input_JOB
-			name := cmp.Or(in.FileName, in.FromResult, in.Url)
+			name := cmp.Or(in.FileName, in.FromResult, prov.PublicURL(in.Url))
 			if declared.Usage == "Main" && in.Name == declared.Name && isKnown && name != "" {
 				names = append(names, name)
 			}

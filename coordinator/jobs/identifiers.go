@@ -31,9 +31,11 @@ func fetchedInput(declared *definition.Input, ref definition.Reference) ([]*comm
 	return files, nil
 }
 
+// identifierMark stands for any identifier in the URL of an input.
+const identifierMark = "consort-identifier"
+
 // IdentifierOf returns the identifier for which an input has a stored URL, or "" if there is none.
 func IdentifierOf(declared *definition.Input, stored string) string {
-	const mark = "consort-identifier"
 	normal := func(id string) string {
 		u, err := siteapi.ParseURL(declared.URLOf(id))
 		if err != nil {
@@ -42,7 +44,7 @@ func IdentifierOf(declared *definition.Input, stored string) string {
 		return u.String()
 	}
 
-	before, after, found := strings.Cut(normal(mark), mark)
+	before, after, found := strings.Cut(normal(identifierMark), identifierMark)
 	id, err := url.PathUnescape(strings.TrimSuffix(strings.TrimPrefix(stored, before), after))
 	if !found || err != nil || normal(id) != stored {
 		return ""

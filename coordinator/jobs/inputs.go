@@ -135,7 +135,7 @@ func (s *Service) jobInput(
 		return nil, err
 	}
 	if in := j.Definition.Input(name); in != nil && (ref.NamesInput() || !j.isResult(name)) {
-		copies, err := reuseInput(declared, j, in.Name, member)
+		copies, err := s.reuseInput(p, declared, j, in.Name, member)
 		if err != nil {
 			return nil, err
 		}
@@ -172,7 +172,9 @@ func checkSource(declared *definition.Input, source definition.Source, ref strin
 
 // reuseInput returns the files of an input of an earlier job: all, or those with a file name, or the one with a number,
 // counted from 1.
-func reuseInput(declared *definition.Input, j *Job, name, file string) ([]*command.Input, error) {
+func (s *Service) reuseInput(
+	p auth.Principal, declared *definition.Input, j *Job, name, file string,
+) ([]*command.Input, error) {
 	var all, named []*command.Input
 	for _, in := range j.Spec.Inputs {
 		if in.Name == name && in.Source != command.Input_PARAMETERS {
@@ -195,7 +197,7 @@ func reuseInput(declared *definition.Input, j *Job, name, file string) ([]*comma
 
 	var inputs []*command.Input
 	for _, old := range chosen {
-		in, err := copyInput(declared, j, old)
+		in, err := s.copyInput(p, declared, j, old)
 		if err != nil {
 			return nil, err
 		}
@@ -206,23 +208,32 @@ func reuseInput(declared *definition.Input, j *Job, name, file string) ([]*comma
 
 // copyInput returns the input of an earlier job under a new name. It stays the same entity in provenance. A file from a
 // URL is fetched again.
-func copyInput(declared *definition.Input, j *Job, old *command.Input) (*command.Input, error) {
+func (s *Service) copyInput(
+	p auth.Principal, declared *definition.Input, j *Job, old *command.Input,
+) (*command.Input, error) {
 	if isHidden(old) {
 		return nil, invalidInput(declared.Name, "a job that you may not read made the file of job %s", j.Id)
+	}
+	if old.Stayed && j.noTransfers {
+		return nil, invalidInput(declared.Name, "%v", errNoTransfers)
+	}
+	address, err := s.InputURL(p, j, old, declared)
+	if err != nil {
+		return nil, err
 	}
 	source := map[command.Input_Source]definition.Source{
 		command.Input_UPLOAD: definition.FromUpload, command.Input_JOB: definition.FromJob,
 		command.Input_URL: definition.FromURL, command.Input_AWAITED: definition.FromJob,
 		command.Input_GATHERED: definition.FromJob,
 	}[old.Source]
-	if old.Source == command.Input_URL && IdentifierOf(declared, old.Url) != "" {
+	if old.Source == command.Input_URL && IdentifierOf(declared, address) != "" {
 		source = definition.FromID
 	}
 	if err := checkSource(declared, source, old.FileName); err != nil {
 		return nil, err
 	}
 	in := proto.CloneOf(old)
-	in.Name, in.InputOf = declared.Name, ""
+	in.Name, in.Url, in.InputOf = declared.Name, address, ""
 	if old.Source == command.Input_URL || old.Awaits() != "" {
 		return in, nil
 	}
@@ -249,6 +260,9 @@ func (s *Service) resultInput(
 	stay := j.Output(result).Stay
 	if stay.IsGone() {
 		return nil, invalidInput(declared.Name, "result %s of job %s %s", result, j.Id, stay.Text())
+	}
+	if stay.IsUnsent() && j.noTransfers {
+		return nil, invalidInput(declared.Name, "%v", errNoTransfers)
 	}
 	for _, in := range inputs {
 		in.Stayed = stay.IsUnsent()

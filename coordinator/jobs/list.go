@@ -93,7 +93,7 @@ func (s *Service) List(ctx context.Context, p auth.Principal, q Query, yield fun
 			if err != nil {
 				return err
 			}
-			if err := yield(j); err != nil {
+			if err := yield(s.veiled(v, p, j)); err != nil {
 				return err
 			}
 		}
@@ -114,8 +114,13 @@ func (s *Service) Page(ctx context.Context, p auth.Principal, q Query) (*state.J
 	}
 	err = s.view(ctx, func(v *state.View) (err error) {
 		query.Filter = s.filter(v, p, &q)
-		page, err = v.Page(query)
-		return err
+		if page, err = v.Page(query); err != nil {
+			return err
+		}
+		for i, j := range page.Jobs {
+			page.Jobs[i] = s.veiled(v, p, j)
+		}
+		return nil
 	})
 	return page, err
 }

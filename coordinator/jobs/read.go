@@ -26,6 +26,9 @@ type Job struct {
 	Results    *state.Results    // nil if there are none
 	Attempt    *state.Attempt    // the newest one; nil before the first lease
 	Hidden     Sources           // what the caller may not know
+
+	keyedURLs   map[int]string // by their index in Spec.Inputs, which has them without their keys; see InputURL
+	noTransfers bool           // its reader may not have results sent that stay at their site
 }
 
 // Get returns a job that p may read. If list is not empty, the job must be in this list.
@@ -119,6 +122,7 @@ func (s *Service) load(v *state.View, h *state.Job) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.takeKeys()
 	if j.Epoch > 0 {
 		if j.Attempt, err = v.Attempt(h.Id, j.Epoch); err != nil {
 			return nil, err
@@ -179,7 +183,10 @@ func (s *Service) Head(ctx context.Context, p auth.Principal, list, id string) (
 		if j, err = findJob(v, list, id); err != nil {
 			return err
 		}
-		return s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j))
+		if err = s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j)); err == nil {
+			j = s.veiled(v, p, j)
+		}
+		return err
 	})
 	return j, err
 }

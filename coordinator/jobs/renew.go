@@ -149,7 +149,7 @@ func (s *Service) renewal(f *follower) *command.CreateJob {
 		Id: ids.NewJob(s.cfg.WallClock()), Owner: f.Owner, Replaces: f.Id, AbortReplaced: true, Run: true,
 		Definition: f.Definition, Version: f.DefinitionVersion, Digest: f.Digest, CoordinatorVersion: s.cfg.Version,
 		Resources: f.spec.Resources, Retry: f.spec.Retry, SiteChoice: f.spec.SiteChoice, MoreMemory: f.spec.MoreMemory,
-		Label: f.Label, Notify: f.Notify, Priority: f.Priority, ReuseLater: f.ReuseLater,
+		Label: f.Label, Notify: f.Notify, Priority: f.Priority, ReuseLater: f.ReuseLater, Portals: f.spec.Portals,
 		RunLimitSeconds: f.RunLimitSeconds, MaxRunLimitSeconds: f.MaxRunLimitSeconds,
 		RetentionSeconds: f.RetentionSeconds, MaxRetentionSeconds: f.MaxRetentionSeconds,
 	}

@@ -7,7 +7,6 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
-	"consort/shared/prov"
 	"consort/shared/uws"
 )
 
@@ -66,8 +65,7 @@ func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 		}
 		if n == 0 && in.Source == command.Input_URL {
 			return nil, fmt.Errorf(
-				"%w: the site fetches the input from %s; it is not kept here", command.ErrNotFound,
-				prov.PublicURL(in.Url),
+				"%w: the site fetches the input from %s; it is not kept here", command.ErrNotFound, in.Url,
 			)
 		}
 		if n == 0 && isHidden(in) {

@@ -69,9 +69,9 @@ func (s *Service) changeSharing(ctx context.Context, p auth.Principal, id string
 }
 
 // AddLink adds a link with which everybody can read a job, and returns its record and its secret. Only the hash of the
-// secret is stored. 0 days are DefaultLinkDays.
+// secret is stored. 0 days are DefaultLinkDays. With transfers, its visitors can have results sent that stay at a site.
 func (s *Service) AddLink(
-	ctx context.Context, p auth.Principal, id string, days int,
+	ctx context.Context, p auth.Principal, id string, days int, transfers bool,
 ) (link *state.Link, secret string, err error) {
 	if days == 0 {
 		days = DefaultLinkDays
@@ -82,11 +82,11 @@ func (s *Service) AddLink(
 	secret = rand.Text()
 	sum := sha256.Sum256([]byte(secret))
 	link = &state.Link{
-		Id: strings.ToLower(rand.Text()[:10]), Sha256: sum[:],
+		Id: strings.ToLower(rand.Text()[:10]), Sha256: sum[:], Transfers: transfers,
 		ExpiresUs: s.cfg.WallClock().AddDate(0, 0, days).UnixMicro(),
 	}
 	return link, secret, s.changeSharing(ctx, p, id, &command.AddLink{
-		Job: id, Id: link.Id, Sha256: link.Sha256, ExpiresUs: link.ExpiresUs,
+		Job: id, Id: link.Id, Sha256: link.Sha256, ExpiresUs: link.ExpiresUs, Transfers: transfers,
 	})
 }
 

@@ -71,6 +71,8 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 	}
 	reader := *j
 	reader.Job, reader.Spec, reader.Hidden.Inputs = proto.CloneOf(j.Job), proto.CloneOf(j.Spec), map[int]*command.Input{}
+	reader.Job = s.veiled(v, p, reader.Job)
+	reader.noTransfers = s.cfg.Guard.Allow(p, auth.SendResults, auth.Job(j.Job)) != nil
 	for i, in := range j.Spec.Inputs {
 		readable, err := s.MayReadInput(v, p, j.Job, in)
 		if err != nil {
@@ -87,15 +89,6 @@ func (s *Service) hideSourcesInView(v *state.View, p auth.Principal, j *Job) (*J
 		}
 		if !readable {
 			reader.Job.ReusedFrom, reader.Hidden.ReusedFrom = "", j.ReusedFrom
-		}
-	}
-	for _, other := range []*string{&reader.Job.Replaces, &reader.Job.ReplacedBy} {
-		readable, err := s.MayReadSource(v, p, j.Job, *other)
-		if err != nil {
-			return nil, err
-		}
-		if !readable {
-			*other = ""
 		}
 	}
 	return &reader, nil

@@ -24,6 +24,16 @@ var (
 	ErrLost     = errors.New("the result is lost")
 )
 
+var errNoTransfers = fmt.Errorf("%w, and this link cannot have it sent; ask the owner of the job to download it once, "+
+	"or for a link that allows transfers", ErrAtSite)
+
+type onlyLooking struct{}
+
+// OnlyLooking returns the context of a request that asks about files without reading them. It never has one sent.
+func OnlyLooking(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onlyLooking{}, true)
+}
+
 // fetchWait is how long a download waits for a result that its site sends.
 const fetchWait = 10 * time.Second
 
@@ -64,7 +74,7 @@ func (s *Service) FetchResults(ctx context.Context, j *Job, outputs ...*command.
 	if uws.Phase(j.Phase) == uws.Archived {
 		return nil
 	}
-	return s.Fetch(ctx, Unsent(j.Id, outputs...))
+	return s.fetchFor(ctx, j, Unsent(j.Id, outputs...))
 }
 
 // FetchInput is Fetch for an input of a job, which may be nil. It must precede its download.
@@ -76,7 +86,19 @@ func (s *Service) FetchInput(ctx context.Context, j *Job, in *command.Input) err
 	if err != nil {
 		return err
 	}
-	return s.Fetch(ctx, unsent)
+	return s.fetchFor(ctx, j, unsent)
+}
+
+// fetchFor is Fetch for the reader of a job.
+func (s *Service) fetchFor(ctx context.Context, j *Job, results []state.Staying) error {
+	if !j.noTransfers {
+		return s.Fetch(ctx, results)
+	}
+	err := s.Fetch(OnlyLooking(ctx), results)
+	if errors.Is(err, ErrAtSite) {
+		return errNoTransfers
+	}
+	return err
 }
 
 // Fetch has results sent by their sites, and waits a short time for them. It fails with a StayError if one has not
@@ -106,6 +128,9 @@ func (s *Service) Fetch(ctx context.Context, results []state.Staying) error {
 		}
 		if gone := (state.Whereabouts{Unsent: results}).Gone(); gone != nil {
 			return &StayError{*gone}
+		}
+		if ctx.Value(onlyLooking{}) != nil {
+			return &StayError{results[0]}
 		}
 		if requests, noRoom := attempts.SendRequests(s.cfg.State, s.cfg.Files, results); noRoom != nil {
 			return noRoom

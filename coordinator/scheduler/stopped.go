@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"consort/coordinator/state"
-	"consort/coordinator/usage"
+	"consort/shared/usagetext"
 )
 
 // The jobs of a disabled user are not in the queue, nor those of a group that has used up its budget for all sites. They
@@ -21,13 +21,15 @@ func (s *Scheduler) whyStopped(owner string) string {
 	return ""
 }
 
-// overBudget says which budget for a site the group of an owner has used up, or is "". No site means all together.
+// overBudget says that the group of an owner has used up a budget for a site, or is "". No site means all together.
+// It names neither group nor amount, because portals and the readers of a shared job get it, too.
 func (s *Scheduler) overBudget(owner, site string, month state.Month) string {
-	group, budget := s.cfg.State.Accounts().SpentBudget(owner, site, month)
+	_, budget := s.cfg.State.Accounts().SpentBudget(owner, site, month)
 	if budget == nil {
 		return ""
 	}
-	return usage.UsedUpText(group, budget)
+	period := usagetext.Period(state.Month(budget.After).Start(), state.Month(budget.Before).Start())
+	return "the group of the job's owner has used up its budget for " + period
 }
 
 func (s *Scheduler) month() state.Month { return state.MonthOf(s.cfg.Now()) }

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
@@ -41,6 +42,7 @@ type Config struct {
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler
+	Guard       *auth.Guard
 	Hub         *watch.Hub
 	Logger      *slog.Logger
 	// Now is the cluster's time on the leader.

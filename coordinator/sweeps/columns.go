@@ -104,9 +104,12 @@ func (s *Sheet) givenColumn(name string, kind Kind) Column {
 		case 0:
 			return strings.Join(usual, " ")
 		case 1:
-			return items[0].Text
+			if !c.IsInput {
+				return items[0].Text
+			}
+			return s.veil.Reference(items[0].Text)
 		default:
-			return strings.Join(itemTexts(items), " ")
+			return strings.Join(s.texts(name, items), " ")
 		}
 	}
 	if p, asSent := s.Definition.Parameter(name), c.Cell; p != nil && p.Verbatim { // the column has a type

@@ -11,6 +11,7 @@ import (
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
+	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 )
@@ -103,7 +104,8 @@ func problemOf(err error, lasted time.Duration) string {
 	switch {
 	case errors.Is(err, command.ErrOverLimit), errors.Is(err, command.ErrClosed):
 		return command.Clip(fmt.Sprint(prefix, err), 1000)
-	case errors.Is(err, auth.ErrForbidden), errors.Is(err, auth.ErrUnauthenticated):
+	case errors.Is(err, auth.ErrForbidden), errors.Is(err, auth.ErrUnauthenticated),
+		errors.Is(err, definitions.ErrNotFound): // an access rule hides the code
 		return prefix + "its owner may not run this code any more"
 	case lasted >= quietTime:
 		return prefix + "the server has a problem, and its log says which"

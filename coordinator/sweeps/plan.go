@@ -32,9 +32,10 @@ type plan struct {
 	Secrets  []secret                 `json:"secrets,omitempty"`
 	Settings map[string][]string      `json:"settings,omitempty"` // by their fields of UWS
 	Reuse    bool                     `json:"reuse,omitempty"`
-	Key      string                   `json:"key,omitempty"` // idempotency key of the request that made the plan
-	Change   userapi.SweepChange      `json:"change"`        // the counts in its answer
-	Columns  []string                 `json:"columns"`       // the names that vary
+	Key      string                   `json:"key,omitempty"`     // idempotency key of the request that made the plan
+	Change   userapi.SweepChange      `json:"change"`            // the counts in its answer
+	Portals  []string                 `json:"portals,omitempty"` // that have submitted or retried it; see command.CreateJob
+	Columns  []string                 `json:"columns"`           // the names that vary
 	Rows     []planRow                `json:"rows,omitempty"`
 	Folders  map[string]filelist.List `json:"folders,omitempty"` // by their SHA-256
 }

@@ -19,11 +19,18 @@ func (s *Service) Head(ctx context.Context, p auth.Principal, name string) (*sta
 }
 
 // Repeat returns a submit with the values and rows of the sweep, without secrets and without what retries have changed.
-// It has a table only if the rows are not all combinations of their values, or have names of their own. Like
-// Fixed, it is only for the owner.
-func (s *Sheet) Repeat() userapi.SubmitSweep {
+// It has a table only if the rows are not all combinations of their values, or have names of their own. It is only for
+// the owner, because it has the keys in the URLs and gives access to the files.
+func (s *Service) Repeat(p auth.Principal, sheet *Sheet) (r userapi.SubmitSweep, isAllowed bool) {
+	if s.cfg.Guard.Allow(p, auth.UseKeys, auth.Sweep(sheet.Record)) != nil {
+		return r, false
+	}
+	return sheet.repeat(), true
+}
+
+func (s *Sheet) repeat() userapi.SubmitSweep {
 	r := userapi.SubmitSweep{Name: s.Record.Name, Definition: s.Record.Definition, Settings: s.Settings()}
-	r.Values, r.Files = s.Fixed()
+	r.Values, r.Files = s.fixed()
 
 	var own []int // the columns that do not come from other sweeps
 	for column, name := range s.plan.Columns {
@@ -42,7 +49,7 @@ func (s *Sheet) Repeat() userapi.SubmitSweep {
 	if r.Rows = table; len(table.Rows) == s.Len() && len(r.Each) == 0 {
 		table.Columns = slices.Insert(table.Columns, 0, rowColumn)
 		for i := range table.Rows {
-			table.Rows[i].Cells = slices.Insert(table.Rows[i].Cells, 0, s.Name(i))
+			table.Rows[i].Cells = slices.Insert(table.Rows[i].Cells, 0, s.outline.Name(i))
 		}
 	}
 	return r

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"consort/coordinator/command"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/userapi"
@@ -16,6 +17,7 @@ import (
 // Sheet is an outline with what the jobs of its rows say. It does not change, and callers must not change it.
 type Sheet struct {
 	*outline
+	veil *jobs.Veil // of its reader
 
 	hasMoreValues bool     // the rows have returned more than maxReturned different names
 	changed       []string // names that do not vary, but that retries have changed
@@ -48,6 +50,7 @@ type Row struct {
 	Expired     bool              // the files of its job are deleted
 
 	failureID string
+	failedBy  string // the job or sweep whose failure is the only cause
 	stored    *state.SweepRow
 }
 
@@ -63,7 +66,13 @@ func (s *Sheet) Row(i int) *Row {
 	if s.current(i) == nil {
 		return rowWithoutJob
 	}
-	return s.rows[i]
+	r := s.rows[i]
+	if reason := s.veil.Reason(r.Reason, r.failedBy); reason != r.Reason {
+		veiled := *r
+		veiled.Reason = reason
+		return &veiled
+	}
+	return r
 }
 
 // refreshed returns the sheet of a newer outline. It reads only the jobs of rows that have changed.
@@ -160,7 +169,7 @@ func (r *Row) readJob(v *state.View) error {
 		r.Class = string(definition.ClassRunLimit)
 	}
 	if j.FailedBy != "" {
-		r.failureID = userapi.InputFailed
+		r.failureID, r.failedBy = userapi.InputFailed, j.FailedBy
 	}
 	if j.EndedUs == 0 {
 		return nil

@@ -123,7 +123,7 @@ func (st *starter) job(ctx context.Context, i int) (*command.CreateJob, error) {
 	if st.published.Definition.RaisesMemory(body.MoreMemory) {
 		body.MoreMemory = new(true) // the state does not read definitions, and raises the memory only of rows that ask
 	}
-	body.Row = row
+	body.Row, body.Portals = row, st.sweep.plan.Portals
 	return body, nil
 }
 

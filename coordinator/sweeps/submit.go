@@ -233,10 +233,11 @@ type saving struct {
 
 // save makes a plan the current one, takes outdated jobs out of their rows, and puts the sweep into change.
 func (s *Service) save(ctx context.Context, p auth.Principal, n *saving, change *userapi.SweepChange) error {
-	owner := p.Owner()
+	owner, portals := p.Owner(), s.cfg.Jobs.PortalsOf(p)
 	if n.old != nil {
-		owner = n.old.Record.Owner
+		owner, portals = n.old.Record.Owner, append(portals, n.old.plan.Portals...)
 	}
+	n.plan.Portals = slices.Compact(slices.Sorted(slices.Values(portals)))
 	id, err := s.holdOwned(ctx, p, owner, n.name, n.plan.files(n.rows))
 	if err != nil {
 		return err

@@ -94,7 +94,11 @@ func (s *Service) Open(ctx context.Context, p auth.Principal, name string) (*She
 	if err != nil {
 		return nil, err
 	}
-	return s.openSheet(ctx, r)
+	sheet, err := s.openSheet(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return s.forReader(p, sheet), nil
 }
 
 // Wait is Open as soon as the sweep has another version, or after a timeout of at most jobs.MaxWait. With the version

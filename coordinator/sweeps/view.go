@@ -47,9 +47,9 @@ func (s *Sheet) View() userapi.Sweep {
 // Settings returns the settings of all rows, by their fields of UWS.
 func (s *Sheet) Settings() map[string][]string { return maps.Clone(s.plan.Settings) }
 
-// Fixed returns the values of all rows as a submit gives them, without secrets. The files are those of these values.
+// fixed returns the values of all rows as a submit gives them, without secrets. The files are those of these values.
 // URLs keep their keys, so this is only for the owner.
-func (s *Sheet) Fixed() (values map[string][]string, files map[string]userapi.SweepFile) {
+func (s *Sheet) fixed() (values map[string][]string, files map[string]userapi.SweepFile) {
 	values, files = map[string][]string{}, map[string]userapi.SweepFile{}
 	for name, items := range s.plan.Fixed {
 		for i, it := range items {
@@ -90,7 +90,7 @@ func (s *Sheet) fixedValues() (all []userapi.Parameter) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.plan.Fixed)) {
 		if s.Definition.Parameter(name) == nil {
-			all = append(all, userapi.Parameter{Name: name, Values: itemTexts(s.plan.Fixed[name])})
+			all = append(all, userapi.Parameter{Name: name, Values: s.texts(name, s.plan.Fixed[name])})
 		}
 	}
 	return all

@@ -88,7 +88,7 @@ func (s *Service) Attention(context.Context) (lines []userapi.Attention, err err
 				effect = "Its new jobs run only at other sites until that period ends. Running jobs continue."
 			}
 			lines = append(lines, userapi.Attention{
-				Kind: "budget", Urgency: userapi.Soon, Group: g.Name, Site: b.Site, Title: UsedUpText(g.Name, b), Effect: effect,
+				Kind: "budget", Urgency: userapi.Soon, Group: g.Name, Site: b.Site, Title: usedUpText(g.Name, b), Effect: effect,
 				Action: "Decide whether the group gets more. Operators raise a budget with consort budget set.",
 				Link:   "/usage#budgets",
 			})
@@ -117,7 +117,8 @@ func (s *Service) findBudgets(v *state.View, wanted func(string, *state.Budget) 
 // InForce returns the budgets against which new jobs of p count now. They only inform, so errors leave them out.
 func (s *Service) InForce(p auth.Principal) (found []userapi.Budget) {
 	own, budgets := s.State.Accounts().Budgets(p.Owner())
-	if len(budgets) == 0 || s.Guard.Allow(p, auth.CreateJob, auth.Cluster) != nil {
+	if len(budgets) == 0 || s.Guard.Allow(p, auth.CreateJob, auth.Cluster) != nil ||
+		s.Guard.Allow(p, auth.ReadOwnAccount, auth.Cluster) != nil {
 		return nil
 	}
 	month := state.MonthOf(s.Now())
@@ -153,7 +154,7 @@ func budgetView(group string, b *state.Budget, usedMs int64, now time.Time) user
 	case !now.Before(view.Before):
 		view.State = userapi.BudgetEnded
 	case usedMs >= b.CoreMs:
-		view.State, view.Text = userapi.BudgetUsedUp, UsedUpText(group, b)+"; new jobs wait"
+		view.State, view.Text = userapi.BudgetUsedUp, usedUpText(group, b)+"; new jobs wait"
 		if b.Site != "" {
 			view.Text += ", unless another site runs them"
 		}
@@ -169,8 +170,8 @@ func budgetView(group string, b *state.Budget, usedMs int64, now time.Time) user
 	return view
 }
 
-// UsedUpText says that a group has used up a budget.
-func UsedUpText(group string, b *state.Budget) string {
+// usedUpText says that a group has used up a budget.
+func usedUpText(group string, b *state.Budget) string {
 	return "the group " + group + " has used up " + describe(b)
 }
 

@@ -100,3 +100,6 @@ func (c *Client) DeleteCredential(ctx context.Context, name string) error {
 		consume: func(*http.Response) error { return nil },
 	})
 }
+
+// ConsentPath is the web page on which users choose which of their credentials the jobs of portals may use.
+const ConsentPath = "/account/portals"

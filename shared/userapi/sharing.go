@@ -20,6 +20,8 @@ type Link struct {
 	State   string    `json:"state"` // valid, expired, revoked
 	Created time.Time `json:"created,omitzero"`
 	Expires time.Time `json:"expires"`
+	// Transfers is as in AddLink.
+	Transfers bool `json:"transfers,omitempty"`
 	// URL is the address. Only the response to AddLink has it.
 	URL string `json:"url,omitempty"`
 	// FilesExpire is when the files of the job are deleted, which can be before the link ends. Zero: never.
@@ -47,6 +49,8 @@ type ChangeSharing struct {
 // AddLink is the body of POST /api/v1/jobs/<id>/links.
 type AddLink struct {
 	Days int `json:"days,omitempty"` // at most 366; default: 30
+	// Transfers lets the link's visitors have results sent that stay at their site.
+	Transfers bool `json:"transfers,omitempty"`
 }
 
 func sharingPath(job string) string { return "/jobs/" + url.PathEscape(job) }

@@ -16,6 +16,7 @@ type shareFlags struct {
 	users, groups []string
 	link, stop    bool
 	days          int
+	transfers     bool
 }
 
 func (f shareFlags) namesReaders() bool { return len(f.users)+len(f.groups) > 0 }
@@ -48,6 +49,9 @@ do.`,
 		if cmd.Flags().Changed("days") && (!f.link || f.stop) {
 			return usageError(cmd, "--days is only for a new link: add --link")
 		}
+		if f.transfers && (!f.link || f.stop) {
+			return usageError(cmd, "--transfers is only for a new link: add --link")
+		}
 		return a.withClient(func(ctx context.Context, c *userapi.Client, args []string) error {
 			jobs, err := a.selectJobs(cmd, c, &filter, args, f.selection())
 			if err != nil || filter.dryRun {
@@ -61,6 +65,7 @@ do.`,
 	flags.StringArrayVar(&f.groups, "group", nil, "share with this `group`; repeatable")
 	flags.BoolVar(&f.link, "link", false, "make a link with which everybody can read the job")
 	flags.Var(flagvalue.Whole(&f.days, 30), "days", "`number` of days until the link ends")
+	flags.BoolVar(&f.transfers, "transfers", false, "let the link's visitors have results sent that stay at their site")
 	flags.BoolVar(&f.stop, "stop", false, "stop sharing")
 	a.acceptConfirmedFilters(cmd, &filter)
 	return cmd
@@ -117,7 +122,7 @@ func (a *App) share(ctx context.Context, c *userapi.Client, job string, f shareF
 	case f.stop, !f.link && !f.namesReaders():
 		done.Sharing, err = c.Sharing(ctx, job)
 	case f.link:
-		done.Link, err = c.AddLink(ctx, job, userapi.AddLink{Days: f.days})
+		done.Link, err = c.AddLink(ctx, job, userapi.AddLink{Days: f.days, Transfers: f.transfers})
 	}
 	return done, err
 }

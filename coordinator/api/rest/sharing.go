@@ -47,7 +47,9 @@ func (h *Handlers) getSharing(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) linkView(c *fiber.Ctx, j *jobs.Job, l *state.Link) userapi.Link {
-	view := userapi.Link{ID: l.Id, State: "valid", Created: timeOf(l.CreatedUs), Expires: timeOf(l.ExpiresUs)}
+	view := userapi.Link{
+		ID: l.Id, State: "valid", Created: timeOf(l.CreatedUs), Expires: timeOf(l.ExpiresUs), Transfers: l.Transfers,
+	}
 	switch {
 	case l.RevokedUs > 0:
 		view.State = "revoked"
@@ -83,7 +85,7 @@ func (h *Handlers) addLink(c *fiber.Ctx) error {
 	if err := request.JSON(c, maxBody, &r); err != nil {
 		return err
 	}
-	link, secret, err := h.Jobs.AddLink(request.Context(c), request.Principal(c), id, r.Days)
+	link, secret, err := h.Jobs.AddLink(request.Context(c), request.Principal(c), id, r.Days, r.Transfers)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/definition"
-	"consort/shared/prov"
 	"consort/shared/uws"
 	"consort/shared/votable"
 )
@@ -105,7 +104,7 @@ func parameters(j *jobs.Job, url string) []uws.Parameter {
 	for _, in := range j.Spec.Inputs {
 		parameter := byReference(url, inputID(in.Name, seen[in.Name]))
 		if in.Source == command.Input_URL {
-			parameter.Value = prov.PublicURL(in.Url)
+			parameter.Value = in.Url
 		}
 		if in.Awaits() != "" {
 			parameter = uws.Parameter{ID: parameter.ID, Value: jobs.ReferenceOf(in)}

@@ -1,11 +1,14 @@
 package uws
 
 import (
+	"errors"
+
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/provformat"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/auth"
 	"consort/shared/uws"
 )
 
@@ -13,7 +16,7 @@ import (
 // to log in, as AuthVO 1.0 asks for.
 func (h *Handlers) getCapabilities(c *fiber.Ctx) error {
 	entries, err := h.Definitions.List(request.Principal(c))
-	if err != nil {
+	if err != nil && !errors.Is(err, auth.ErrUnauthenticated) {
 		return err
 	}
 	doc := &uws.Capabilities{

@@ -21,12 +21,13 @@ import (
 
 // credentialSection is the part of the account page about logins at archives.
 type credentialSection struct {
-	URL     string
-	Rows    []credentialRow
-	New     credentialForm
-	Kinds   []credentialKind
-	Done    string // what the last form has changed
-	Problem string // why it has changed nothing
+	URL        string
+	ConsentURL string // empty if the server has no portals
+	Rows       []credentialRow
+	New        credentialForm
+	Kinds      []credentialKind
+	Done       string // what the last form has changed
+	Problem    string // why it has changed nothing
 }
 
 type credentialRow struct {
@@ -70,6 +71,9 @@ func (h *Handlers) credentialSection(c *fiber.Ctx, s credentialSection) (*creden
 		return nil, err
 	}
 	s.URL, s.Kinds, s.New.ID = page.Path(c, "account", "credentials")+"#credentials", credentialKinds, "credential"
+	if len(h.Origins) > 0 {
+		s.ConsentURL = page.Root(c) + userapi.ConsentPath
+	}
 	if s.New.Sites, err = h.siteChoices(p, s.New.Chosen); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
+	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
 	"consort/coordinator/state"
 )
@@ -31,7 +32,9 @@ type portalPage struct {
 	Names                string   // of the codes, with commas
 	LeftOut              []string // what the portal asks for, but the user cannot give
 	Life                 string
-	Token                string // JSON of a portalToken, after the user has agreed
+	Consents             []credentials.Consent // none if the user has no credentials, or cannot choose with this login
+	UsesCredentials      bool                  // the feature level is too low to keep them from a portal
+	Token                string                // JSON of a portalToken, after the user has agreed
 }
 
 type portalCode struct{ Name, Title string }
@@ -54,11 +57,19 @@ func (h *Handlers) getPortalLogin(c *fiber.Ctx) error {
 }
 
 func (h *Handlers) postPortalLogin(c *fiber.Ctx) error {
-	var origin, codes string
-	if err := takeFields(c, map[string]*string{"origin": &origin, "codes": &codes}); err != nil {
+	form, err := request.ParseForm(c, formLimits, nil)
+	if err != nil {
+		return err
+	}
+	origin, _, originErr := form.Take("origin")
+	codes, _, codesErr := form.Take("codes")
+	if err := errors.Join(originErr, codesErr); err != nil {
 		return err
 	}
 	p, err := h.newPortalPage(c, origin, codes, "")
+	if err == nil && p.Consents != nil {
+		_, err = h.Credentials.AllowPortal(request.Context(c), request.Principal(c), origin, form.TakeAll("credential"))
+	}
 	if err != nil {
 		return err
 	}
@@ -100,6 +111,9 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 		Action: page.Root(c) + portalLoginPath, Origin: origin, User: user.Name,
 		Life: page.Duration(accounts.PortalTokenLife),
 	}
+	if err := h.addConsents(c, p, user); err != nil {
+		return nil, err
+	}
 	for _, id := range jobIDs {
 		if j, err := h.Jobs.Head(request.Context(c), user, "", id); err == nil && j.Owner == user.Name {
 			asked = append(asked, j.Definition)
@@ -108,6 +122,17 @@ func (h *Handlers) newPortalPage(c *fiber.Ctx, origin, codes, jobs string) (*por
 		}
 	}
 	return p, h.addPortalCodes(p, user, asked)
+}
+
+func (h *Handlers) addConsents(c *fiber.Ctx, p *portalPage, user auth.Principal) (err error) {
+	user.Portal = p.Origin
+	if p.UsesCredentials = h.Jobs.PortalsOf(user) == nil; p.UsesCredentials {
+		return nil
+	}
+	if p.Consents, err = h.Credentials.Consents(request.Context(c), user, p.Origin); errors.Is(err, auth.ErrForbidden) {
+		return nil
+	}
+	return err
 }
 
 func (h *Handlers) addPortalCodes(p *portalPage, user auth.Principal, asked []string) error {

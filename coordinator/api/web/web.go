@@ -8,6 +8,7 @@
 //	openid.go   /login/openid    login by OpenID Connect
 //	program.go  /login/program   confirms "consort login"
 //	portal.go   /login/portal    gives a token to the page of a portal
+//	consent.go  /account/portals which credentials the jobs of portals may use
 //	password.go /password        sets or changes a password
 //	codeform    /codes/<name>    form of a code
 //	jobpage     /jobs/<id>       one job
@@ -39,6 +40,7 @@ import (
 	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/shared/userapi"
 )
 
 //go:embed all:templates
@@ -100,6 +102,8 @@ func (h *Handlers) AddRoutes(r fiber.Router) {
 	r.Post("/account/tokens", h.postToken)
 	r.Post("/account/revoke", h.postRevoke)
 	r.Post("/account/credentials", h.postCredential)
+	r.Get(userapi.ConsentPath, h.getConsent)
+	r.Post(userapi.ConsentPath, h.postConsent)
 	r.Post("/account/disconnect", h.postDisconnect)
 
 	r.Get("/jobs", h.getJobs)

@@ -1,6 +1,7 @@
 package attemptstest
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"consort/coordinator/coordtest"
 	"consort/coordinator/definitions"
 	"consort/shared/siteapi"
+	"consort/shared/userapi"
 )
 
 func withStayingCode(c *coordinator.Config) {
@@ -145,5 +147,42 @@ func TestUnlistedResultIsLostOnlyWhenConfirmed(t *testing.T) {
 		if _, state := compare(ref); state != "lost" {
 			t.Errorf("a result that the site reports as missing is %s, want lost", state)
 		}
+	})
+}
+
+// TestWhoStartsATransfer: neither HEAD nor a link has a result sent, unless the owner has made the link for that.
+func TestWhoStartsATransfer(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := coordtest.NewWorld(t, coordtest.InMemory, withStayingCode)
+		job := w.CreateAs(coordtest.Alice, "keeper", "PHASE", "RUN")
+		id := coordtest.JobID(job)
+		claim(w, w.TakeLeaseOf(job), coordtest.MainOutput("42"))
+		newLink := func(body string) (link userapi.Link) {
+			a := w.Want(http.StatusCreated, w.Do(coordtest.Request{
+				Method: http.MethodPost, Path: "/api/v1/jobs/" + id + "/links", Token: coordtest.Alice,
+				Type: "application/json", Body: strings.NewReader(body),
+			}))
+			if err := json.Unmarshal(a.Body, &link); err != nil {
+				t.Fatal(err)
+			}
+			return link
+		}
+		plain, allowing := newLink("{}"), newLink(`{"transfers":true}`)
+
+		paths := []string{job + "/results/answer", "/jobs/" + id + "/results.zip", "/api/v1/jobs/" + id + "/results/answer"}
+		for _, path := range append(paths, allowing.Results[0].URL) {
+			w.Want(http.StatusConflict, w.Do(coordtest.Request{Method: http.MethodHead, Path: path, Token: coordtest.Alice}))
+		}
+		const advice = "ask the owner of the job"
+		w.WantWords(w.Want(http.StatusConflict, w.Get(plain.Results[0].URL)).Text(), advice)
+		visitor := coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob)
+		visitor.Open(http.StatusSeeOther, plain.URL)
+		for _, path := range paths[:2] {
+			w.WantWords(visitor.Open(http.StatusConflict, path), advice)
+		}
+		w.WantWords(visitor.Send(coordtest.Form("/rest/trial", "data", "consort:"+id+"/answer", "PHASE", "RUN")).Text(), advice)
+
+		w.WantWords(w.Want(http.StatusServiceUnavailable, w.Get(allowing.Results[0].URL)).Text(), "on its way")
+		w.Want(http.StatusServiceUnavailable, w.Get(plain.Results[0].URL))
 	})
 }

@@ -1,6 +1,7 @@
 package schedulertest
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -17,12 +18,8 @@ import (
 	"consort/shared/userapi"
 )
 
-// withTested adds versions 1 and 2 of the definition "tested".
-func withTested(c *coordinator.Config) {
-	files := fstest.MapFS{}
-	for _, version := range []string{"1", "2"} {
-		files[version+"/lc.csv"] = &fstest.MapFile{Data: []byte("1,2\n")}
-		files[version+"/definition.toml"] = &fstest.MapFile{Data: fmt.Appendf(nil, `format = 2
+func testedCode(version string) []byte {
+	return fmt.Appendf(nil, `format = 2
 name = "tested"
 version = %q
 title = "Tested"
@@ -31,7 +28,15 @@ run.command = ["/bin/true"]
 input = [{ name = "curve", required = false }]
 output = [{ name = "answer", main = true, file = "answer.txt", values = true }]
 test = [{ name = "sun", inputs.curve = "lc.csv", expect.period = { value = 11, tolerance = 0.5 } }]
-`, version)}
+`, version)
+}
+
+// withTested adds versions 1 and 2 of the definition "tested".
+func withTested(c *coordinator.Config) {
+	files := fstest.MapFS{}
+	for _, version := range []string{"1", "2"} {
+		files[version+"/lc.csv"] = &fstest.MapFile{Data: []byte("1,2\n")}
+		files[version+"/definition.toml"] = &fstest.MapFile{Data: testedCode(version)}
 	}
 	c.Definitions = append(c.Definitions, definitions.Folder{Name: "tested", FS: files})
 }
@@ -351,5 +356,28 @@ func TestLongestWaitIsOfUsers(t *testing.T) {
 		if w.Run("trial"); saysNone() {
 			t.Error("/admin does not show the wait of a user's job")
 		}
+	})
+}
+
+// TestTestsFollowTheRuleOfTheSite: an author's tests run only at sites that the author may use.
+func TestTestsFollowTheRuleOfTheSite(t *testing.T) {
+	coordtest.FakeTime(t, func(t *testing.T) {
+		w := newTestedWorld(t)
+		send(w, http.MethodPatch, "/users/alice", object{"roles": []string{"author:tested"}}, http.StatusNoContent)
+		send(w, http.MethodPut, "/access", object{"kind": "site", "name": "paris", "users": []string{"bob"}}, 204)
+		code, err := definition.FromFiles(map[string][]byte{"lc.csv": []byte("1,2\n"), "definition.toml": testedCode("3")})
+		alice, clientErr := userapi.New(userapi.Config{Server: w.URL, Token: coordtest.Alice, HTTPClient: w.Client})
+		if err = errors.Join(err, clientErr); err == nil {
+			_, err = alice.Publish(t.Context(), code, false)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		agreeToTests(w.Site, "a", siteapi.AcceptRule{Definition: "tested"})
+		returnPeriod(takeTest(w, "2"), "11")
+		waitOutcome(w, definition.Passed)
+
+		send(w, http.MethodPut, "/access", object{"kind": "site", "name": "paris", "users": []string{"alice"}}, 204)
+		takeTest(w, "3")
 	})
 }

@@ -193,9 +193,9 @@ func (f *codeForm) repetition(given []string) userapi.Repetition {
 
 // addEarlierValues fills in the request that repeats the earlier job, unless the form has other values. The form lists
 // the files of an input one by one, so that the user can leave some out.
-func (f *codeForm) addEarlierValues(form *request.Form) {
+func (f *codeForm) addEarlierValues(form *request.Form) (problems []definition.Problem) {
 	if f.earlier == nil {
-		return
+		return nil
 	}
 	inputs := map[string]bool{}
 	for _, field := range f.repetition(slices.Collect(maps.Keys(form.Values))).Fields {
@@ -209,6 +209,8 @@ func (f *codeForm) addEarlierValues(form *request.Form) {
 	for _, file := range f.earlierFiles() {
 		if inputs[file.input] {
 			form.Add(file.input, file.reference)
+			problems = append(problems, file.problems...)
 		}
 	}
+	return problems
 }

@@ -80,11 +80,12 @@ func (h *Handlers) getForm(c *fiber.Ctx) error {
 	if err := f.takeEarlier(filled, "from"); err != nil {
 		return err
 	}
-	f.addEarlierValues(filled)
+	ofJob := f.addEarlierValues(filled)
 	problems, err := f.addEarlierSweep(filled)
 	if err != nil {
 		return err
 	}
+	problems = append(ofJob, problems...)
 	a := f.read(filled)
 	if f.isSweep(a) {
 		a.tally = f.count(a, f.newSubmit(a))

@@ -30,13 +30,14 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	if err != nil {
 		return nil, err
 	}
-	if sheet.Record.Owner != f.user.Owner() { // the form would give away its files, and the keys in its URLs
-		return []definition.Problem{{Why: "only the owner of a sweep can run it again"}}, nil
-	}
 	if err := meter.From(f.ctx).Take(min(2*sweeps.Memory(sheet.Record), meter.MaxMemory*3/4)); err != nil {
 		return nil, err
 	}
-	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: sheet.Repeat()}
+	submit, isAllowed := f.Sweeps.Repeat(f.user, sheet)
+	if !isAllowed {
+		return []definition.Problem{{Why: "only the owner of a sweep can run it again"}}, nil
+	}
+	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: submit}
 	if len(e.Files) > maxFiles {
 		return []definition.Problem{{Why: "that sweep has too many files for a form; use consort sweep submit"}}, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/command"
@@ -235,7 +236,8 @@ func fileLabel(name string, size int64) string {
 // earlierFile is a file that the earlier job had as an input.
 type earlierFile struct {
 	input, reference, label string
-	stored                  jobs.Upload // empty for a folder, and for a result that has stayed at a site
+	stored                  jobs.Upload          // empty for a folder, and for a result that has stayed at a site
+	problems                []definition.Problem // why the reference does not work as it is
 }
 
 // earlierFiles returns the files of the earlier job. Those from a URL are fetched again, so the form shows the URL.
@@ -256,7 +258,8 @@ func (f *codeForm) earlierFiles() []earlierFile {
 		if in.Source == command.Input_URL {
 			file.reference = in.Url
 			if declared := f.code.Input(in.Name); declared != nil {
-				file.reference = cmp.Or(jobs.IdentifierOf(declared, in.Url), in.Url)
+				address, refusal := f.Jobs.InputURL(f.user, f.earlier, in, declared)
+				file.reference, file.problems = cmp.Or(jobs.IdentifierOf(declared, address), address), httperror.Problems(refusal)
 			}
 		}
 		files = append(files, file)

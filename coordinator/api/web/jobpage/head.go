@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/userapi"
 	"consort/shared/uws"
 )
 
@@ -114,6 +115,9 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		}
 	case uws.Held:
 		n.Title, n.Text = "Held: "+cmp.Or(d.Reason, "it waits for you"), adviceHeld(d)
+		if strings.HasSuffix(d.Reason, userapi.ConsentPath) && d.Owner == v.user.Owner() {
+			n.LinkText, n.URL = "Choose which credentials portals may use", v.path("account", "portals")
+		}
 	case uws.Suspended:
 		n.Title = fmt.Sprintf("The site %s has suspended the job", d.Site)
 		n.Text = joinSentences(d.Reason, "It continues by itself when its batch system allows it.")

@@ -21,12 +21,13 @@ import (
 // sharePanel shows the owner of a job who else can read it. It is not live, so that nothing changes while the owner
 // types.
 type sharePanel struct {
-	Action        string // with the fragment of the panel, so that the browser shows what the server answers there
-	Readers       []shareReader
-	Links         []*linkPanel // the newest first
-	Days, MaxDays int          // of a new link
-	NewLink       string       // address of the link that was just made; it is shown only once
-	Problem       string       // why the last change was refused
+	Action          string // with the fragment of the panel, so that the browser shows what the server answers there
+	Readers         []shareReader
+	Links           []*linkPanel // the newest first
+	Days, MaxDays   int          // of a new link
+	OffersTransfers bool         // results stay at their site
+	NewLink         string       // address of the link that was just made; it is shown only once
+	Problem         string       // why the last change was refused
 }
 
 // shareReader is a user, a group, or everybody with a link. The field with its value ends the sharing.
@@ -44,6 +45,7 @@ func (v *jobView) sharePanel(c *fiber.Ctx, d *jobData) *sharePanel {
 	p := &sharePanel{
 		Action: v.path("jobs", d.Id, "share") + "#share", Days: jobs.DefaultLinkDays, MaxDays: jobs.MaxLinkDays,
 	}
+	p.OffersTransfers = jobs.Unsent(d.Id, d.Results.GetOutputs()...) != nil
 	for _, r := range d.Sharing.Readers() {
 		if r.IsGroup {
 			p.Readers = append(p.Readers, shareReader{Name: "Group " + r.Name, Field: "remove-group", Value: r.Name})
@@ -75,7 +77,7 @@ func (h *Handlers) getShare(c *fiber.Ctx) error {
 //
 //	user, group                the new reader
 //	remove-user, remove-group  the former reader
-//	days                       life of a new link
+//	days                       life of a new link; with transfers, it can have results sent
 //	revoke                     id of the link to revoke
 func (h *Handlers) postShare(c *fiber.Ctx) error {
 	v, err := h.newJobView(c)
@@ -108,7 +110,7 @@ func (v *jobView) changeSharing(c *fiber.Ctx, form *request.Form) (address strin
 		if err != nil {
 			n = -1 // refused
 		}
-		_, secret, err := v.Jobs.AddLink(ctx, v.user, v.id, n)
+		_, secret, err := v.Jobs.AddLink(ctx, v.user, v.id, n, form.TakeAll("transfers") != nil)
 		if err != nil {
 			return "", err
 		}

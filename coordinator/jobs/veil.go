@@ -1,0 +1,114 @@
+package jobs
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+
+	"consort/coordinator/auth"
+	"consort/coordinator/state"
+	"consort/shared/definition"
+	"consort/shared/ids"
+)
+
+// Veil hides from the reader of a job or sweep which other jobs and sweeps its texts name, unless the reader may read
+// those too. The nil Veil hides nothing. It is safe for concurrent use.
+type Veil struct {
+	service *Service
+	reader  auth.Principal
+	owner   string
+	view    func(func(*state.View) error) error
+
+	hidden sync.Map // bool by the id of a job, or by the id or name of a sweep
+}
+
+// VeilOf returns the Veil for a reader of a sweep. It must not be used inside a view of the state.
+func (s *Service) VeilOf(p auth.Principal, r *state.Sweep) *Veil {
+	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Sweep(r)) == nil {
+		return nil
+	}
+	return &Veil{service: s, reader: p, owner: r.Owner, view: s.cfg.State.View}
+}
+
+// hides reports whether the reader may not read a job or sweep. What cannot be found is hidden.
+func (w *Veil) hides(source string) bool {
+	if hidden, isKnown := w.hidden.Load(source); isKnown {
+		return hidden.(bool)
+	}
+	readable := false
+	_ = w.view(func(v *state.View) error {
+		if ids.ValidJob(source) {
+			j, err := v.Job(source)
+			readable = err == nil && w.service.cfg.Guard.Allow(w.reader, auth.ReadJob, auth.Job(j)) == nil
+		} else {
+			sweep, err := FindSweep(v, auth.OwnerOf(w.owner), source)
+			readable = err == nil && w.service.mayReadSweep(w.reader, sweep)
+		}
+		return nil
+	})
+	w.hidden.Store(source, !readable)
+	return !readable
+}
+
+var jobIDs = regexp.MustCompile(`j[0-7][0-9a-hjkmnp-tv-z]{25}`)
+
+// Text replaces the ids of hidden jobs. Texts that differ stay different, because they can be the names of rows.
+func (w *Veil) Text(text string) string {
+	if w == nil || len(text) < ids.JobLen {
+		return text
+	}
+	return jobIDs.ReplaceAllStringFunc(text, func(id string) string {
+		if !w.hides(id) {
+			return id
+		}
+		sum := sha256.Sum256([]byte(id))
+		return "hidden-" + hex.EncodeToString(sum[:6])
+	})
+}
+
+// Reference is Text for the value of an input, which can also name a sweep.
+func (w *Veil) Reference(text string) string {
+	if w == nil {
+		return text
+	}
+	if ref, isSweep := definition.ParseReference(text).Sweep(); isSweep && w.hides(ref.Sweep) {
+		return definition.SweepScheme + "hidden"
+	}
+	return w.Text(text)
+}
+
+// Reason is Text for the reason of a job that waits for some jobs or sweeps, or has failed because of them.
+func (w *Veil) Reason(text string, sources ...string) string {
+	if w != nil && text != "" && slices.ContainsFunc(sources, func(id string) bool { return id != "" && w.hides(id) }) {
+		return hiddenReason
+	}
+	return w.Text(text)
+}
+
+// veiled returns the record of a job as p, who may read it, may know it. It does not change j.
+func (s *Service) veiled(v *state.View, p auth.Principal, j *state.Job) *state.Job {
+	if s.cfg.Guard.Allow(p, auth.ReadSources, auth.Job(j)) == nil {
+		return j
+	}
+	w := &Veil{service: s, reader: p, owner: j.Owner, view: func(read func(*state.View) error) error { return read(v) }}
+	j = proto.CloneOf(j)
+	causes := []string{j.FailedBy}
+	if j.Waiting {
+		causes = j.Awaits
+	}
+	j.Label, j.Row, j.Reason = w.Text(j.Label), w.Text(j.Row), w.Reason(j.Reason, causes...)
+	if j.Failure != nil {
+		j.Failure.Message = w.Reason(j.Failure.Message, causes...)
+	}
+	j.Awaits = slices.DeleteFunc(j.Awaits, w.hides)
+	for _, other := range []*string{&j.FailedBy, &j.Replaces, &j.ReplacedBy} {
+		if *other != "" && w.hides(*other) {
+			*other = ""
+		}
+	}
+	return j
+}
