@@ -20,6 +20,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/meter"
 	"consort/shared/progress"
 	"consort/shared/uws"
 )
@@ -151,10 +152,11 @@ type jobList struct {
 	user    auth.Principal
 	root    string
 	filters filters
+	meter   *meter.Meter
 }
 
 func (h *Handlers) newJobList(c *fiber.Ctx, f filters) *jobList {
-	return &jobList{h, request.Principal(c), page.Root(c), f}
+	return &jobList{h, request.Principal(c), page.Root(c), f, meter.From(request.Context(c))}
 }
 
 func (l *jobList) path(segments ...string) string { return l.root + request.EscapePath(segments...) }

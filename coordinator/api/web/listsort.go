@@ -219,8 +219,8 @@ func readForSorting(q jobs.Query, read func(jobs.Query) (*state.JobPage, error))
 	return all, nil
 }
 
-// sorting lets only a few requests sort at a time, because each holds thousands of jobs in memory.
-var sorting = make(chan struct{}, 2)
+// lineMemory is the memory of a job or sweep while the list is sorted, in bytes.
+const lineMemory = 2 << 10
 
 // addSorted adds one page of a sorted list, and the links to the others.
 func (l *jobList) addSorted(p *listPage, q jobs.Query, read func(jobs.Query) (*state.JobPage, error)) error {
@@ -228,9 +228,13 @@ func (l *jobList) addSorted(p *listPage, q jobs.Query, read func(jobs.Query) (*s
 	if err != nil {
 		return err
 	}
-	sorting <- struct{}{}
-	defer func() { <-sorting }()
-	found, err := readForSorting(q, read)
+	found, err := readForSorting(q, func(q jobs.Query) (*state.JobPage, error) {
+		page, err := read(q)
+		if err != nil {
+			return nil, err
+		}
+		return page, l.meter.Take(lineMemory * (len(page.Jobs) + len(page.Sweeps)))
+	})
 	if err != nil {
 		return err
 	}
