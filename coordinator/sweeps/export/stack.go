@@ -64,12 +64,12 @@ type stack struct {
 
 // part is the table of one row.
 type part struct {
-	row    string
-	job    *jobs.Job // only what opens its results
-	output *command.Output
+	row        string
+	job, phase string
+	output     *command.Output
 }
 
-const partMemory = 1 << 10
+const partMemory = 160 // bytes
 
 // columnKey identifies a column among all files. One file can have a name several times.
 type columnKey struct {
@@ -125,7 +125,7 @@ func Stack(
 		if err != nil {
 			return nil, fmt.Errorf("the job of row %s: %w", sheet.Name(i), err)
 		}
-		one := part{sheet.Name(i), &jobs.Job{Job: &state.Job{Id: head.Id, Phase: head.Phase}}, resultOf(sheet.Row(i), result)}
+		one := part{sheet.Name(i), head.Id, head.Phase, resultOf(sheet.Row(i), result)}
 		if err := s.survey(one); err != nil {
 			return nil, err
 		}
@@ -143,7 +143,7 @@ func (s *stack) open(p part, read func(*table.Reader) error) error {
 		return fmt.Errorf("%w: result %s of row %s is a collection or a folder; only single files can be stacked",
 			command.ErrInvalid, s.result, p.row)
 	}
-	file, err := s.jobs.OpenResult(p.job, p.output)
+	file, err := s.jobs.OpenResult(&jobs.Job{Job: &state.Job{Id: p.job, Phase: p.phase}}, p.output)
 	if err != nil {
 		return fmt.Errorf("result %s of row %s: %w", s.result, p.row, err)
 	}
