@@ -14,7 +14,9 @@ import (
 // ReadRows reads a table of rows in any format of package table. Its first line names the columns. Show the notes to
 // the user: they say what was skipped or assumed. The meter of ctx counts the rows.
 func ReadRows(ctx context.Context, file io.Reader) (rows *userapi.RowsTable, notes []string, err error) {
-	r, err := table.NewReader(file, table.Options{Header: true})
+	hold := meter.NewHold(ctx)
+	defer hold.Release()
+	r, err := table.NewReader(file, table.Options{Header: true, Hold: hold})
 	if err != nil {
 		return nil, nil, err
 	}
