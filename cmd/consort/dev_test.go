@@ -24,7 +24,10 @@ func TestDevNeedsToken(t *testing.T) {
 		{"0.0.0.0:0", "", true}, {"[::]:0", "", true}, {":8080", "", true}, {"192.0.2.1:80", "", true},
 		{"0.0.0.0:0", "secret", false}, {"192.0.2.1:80", "secret", false},
 	} {
-		_, _, err := devConfig(&serverFlags{data: t.TempDir(), http: c.http, token: c.token}, logger)
+		cfg, _, err := devConfig(&serverFlags{data: t.TempDir(), http: c.http, token: c.token}, logger)
+		if want := c.token == ""; cfg.LocalOnly != want { // with a token, the login page must be open to any name
+			t.Errorf("%s %q: LocalOnly is %t, want %t", c.http, c.token, cfg.LocalOnly, want)
+		}
 		if (err != nil) != c.refused {
 			t.Errorf("%s %q: %v", c.http, c.token, err)
 		}

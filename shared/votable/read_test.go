@@ -185,3 +185,10 @@ func FuzzReader(f *testing.F) {
 		})
 	})
 }
+
+func TestScaledBytesStayShort(t *testing.T) {
+	b := votable.Binary{Datatype: votable.UnsignedByte, Scale: 1, Zero: 1e300}
+	if got, want := b.Text([]byte{1, 2}, 2), "1e+300 1e+300"; got != want {
+		t.Errorf("got %.40q, want %q", got, want)
+	}
+}
