@@ -154,7 +154,7 @@ func (r *receiver) add(ctx context.Context, t *transfer, o order, piece *Piece) 
 	case received.Size != o.Offset:
 		return wrongOffset(o.Offset, received.Size)
 	}
-	if err := r.room.reserve(o.ID, record.Size-o.Offset); err != nil {
+	if err := r.room.reserve(o.ID, record.Owner, record.Size, record.Size-o.Offset); err != nil {
 		return err
 	}
 

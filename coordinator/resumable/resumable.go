@@ -161,7 +161,7 @@ func (s *Service) create(
 			return nil, err
 		}
 	}
-	err := s.here.room.reserve(begin.Id, begin.Size)
+	err := s.here.room.reserve(begin.Id, begin.Owner, begin.Size, begin.Size)
 	if err == nil {
 		err = s.checkRoomForCopy(ctx, begin.Size)
 	}

@@ -250,6 +250,31 @@ func TestDiskAndOperatorLimit(t *testing.T) {
 	u.begin(60 << 30)
 }
 
+// TestNobodyReservesTheWholeDisk has room for 1000 bytes.
+func TestNobodyReservesTheWholeDisk(t *testing.T) {
+	var free atomic.Int64
+	free.Store(5<<30 + 1000)
+	n := coordtest.New(t, withFreeSpace(&free))
+	bob, guest := user{n, t, coordtest.Bob}, user{n, t, ""}
+	fits := func(u user, size int) { u.want(204, "DELETE", u.begin(size), "") }
+
+	guest.begin(1000)
+	large := alice(t, n).begin(1000)
+	fits(guest, 1000)
+	waiting := bob.begin(1000)
+
+	alice(t, n).patch(204, large, 0, "a") // this keeps 100 bytes
+	bob.patch(503, waiting, 0, "a")
+	bob.want(204, "DELETE", waiting, "")
+	bob.want(503, "POST", uploads, "", "Upload-Length", "901")
+	fits(bob, 900)
+
+	alice(t, n).patch(204, large, 1, strings.Repeat("a", 20))
+	bob.want(503, "POST", uploads, "", "Upload-Length", "501")
+	bob.patch(204, bob.begin(500), 0, strings.Repeat("b", 20))
+	alice(t, n).patch(204, large, 21, strings.Repeat("a", 979))
+}
+
 func TestExpiry(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
 		var ahead atomic.Int64

@@ -17,48 +17,71 @@ const (
 	// few requests without any data would block the disk for a week.
 	promiseLife = 15 * time.Minute
 
+	// earnedFactor is how many bytes an upload keeps from other users for each byte that has arrived. So an upload that
+	// sends nothing keeps nothing, and one that has sent 1 % keeps all that it needs.
+	earnedFactor = 100
+
 	callRoom = "uploads/room" // whether the node's disk has room for so many bytes
 )
 
-// room keeps uploads in progress from being promised the same free disk space.
+// room keeps uploads in progress from being promised the same free disk space. The one that began first has the right.
 type room struct {
 	disk *content.Store
 
 	mu       sync.Mutex
 	promises map[string]promise // by the id of the upload
+	made     int64              // promises so far
 }
 
 type promise struct {
-	bytes int64
-	made  time.Time
+	number        int64
+	owner         string
+	size, missing int64
+	renewed       time.Time
 }
 
-// reserve promises space for the missing bytes of an upload. It fails with content.ErrDiskLow.
-func (r *room) reserve(id string, bytes int64) error {
+// reserve promises space for the missing bytes of an upload, or checks that it is still there. The earlier uploads of
+// the same user count wholly. Those of others count as far as they have earned it, and together for at most half of the
+// space. Anonymous callers are others to each other. It fails with content.ErrDiskLow.
+func (r *room) reserve(id, owner string, size, missing int64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.promises, func(_ string, p promise) bool { return time.Since(p.made) > promiseLife })
-	if _, isPromised := r.promises[id]; isPromised {
-		return nil
+	maps.DeleteFunc(r.promises, func(_ string, p promise) bool { return time.Since(p.renewed) > promiseLife })
+	wanted, isPromised := r.promises[id]
+	if !isPromised {
+		r.made++
+		wanted = promise{number: r.made, owner: owner, size: size}
 	}
-	all := bytes
+
+	own, others := missing, int64(0)
 	for _, p := range r.promises {
-		all += p.bytes
+		switch {
+		case p.number >= wanted.number:
+		case p.owner == owner && owner != "":
+			own += p.missing
+		default:
+			others += min(p.missing, earnedFactor*(p.size-p.missing))
+		}
 	}
-	if err := r.disk.CheckRoom(all); err != nil {
+	if err := r.disk.CheckRoom(own + min(others, own)); err != nil {
 		return err
 	}
-	r.promises[id] = promise{bytes, time.Now()}
+	wanted.missing, wanted.renewed = missing, time.Now()
+	r.promises[id] = wanted
 	return nil
 }
 
 // update notes how many bytes of an upload are still missing.
-func (r *room) update(id string, bytes int64) {
+func (r *room) update(id string, missing int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.promises[id] = (promise{bytes, time.Now()}); bytes == 0 {
+	p, isPromised := r.promises[id]
+	if !isPromised || missing == 0 {
 		delete(r.promises, id)
+		return
 	}
+	p.missing, p.renewed = missing, time.Now()
+	r.promises[id] = p
 }
 
 func (s *Service) handleRoom(_ context.Context, _ string, bytes int64) (bool, error) {
