@@ -16,6 +16,7 @@ import (
 	"consort/coordinator"
 	"consort/coordinator/definitions"
 	"consort/coordinator/notify"
+	"consort/shared/mapfault"
 	"consort/shared/telemetry"
 )
 
@@ -95,6 +96,7 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 
 	coordinator.SetThreads()
 	keepBelowMemoryCap()
+	endOnDiskFault(cfg.Dir, "start this node again")
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)
@@ -121,4 +123,10 @@ func runCoordinator(ctx context.Context, path, join, level, format string, out, 
 		return cli.FolderGone(err)
 	}
 	return err
+}
+
+// endOnDiskFault prepares the message for a disk that fills while the database writes to it through a memory map.
+func endOnDiskFault(dir, then string) {
+	mapfault.EndWith(fmt.Sprintf("consort: the disk is full, or has failed: the database in %s cannot use its files; "+
+		"make room there, and %s", dir, then))
 }

@@ -84,6 +84,7 @@ func runDev(ctx context.Context, f *serverFlags, out, messages io.Writer) error 
 	}
 	coordinator.SetThreads()
 	keepBelowMemoryCap()
+	endOnDiskFault(cfg.Dir, "start this node again")
 	server, err := coordinator.Start(ctx, cfg)
 	if err != nil {
 		return ignoreStop(ctx, err)

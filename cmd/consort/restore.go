@@ -25,11 +25,15 @@ func newRestoreCommand() *cobra.Command {
 folder. DIR must be empty. Stop all earlier nodes first. Users and sites keep their tokens and keys. Changes after the
 backup are lost.
 
+Stored files that the backup lacks or that are damaged are left out with a warning. The exit status is then 0, because
+the cluster can start; with --strict it is 1.
+
 The command needs no server. Run it as the user of the coordinator. If it is interrupted, run it again.`,
 		Example: "  consort cluster restore consort.backup --data /var/lib/consort",
 		Args:    cobra.ExactArgs(1),
 	}, restore)
 	cli.AddIdentityFlag(cmd)
+	cmd.Flags().Bool("strict", false, "end with status 1 if a stored file is not restored")
 	return cmd
 }
 
@@ -40,12 +44,22 @@ func restore(cmd *cobra.Command, r coordinator.Rebuild) error {
 	}
 	defer backup.Close()
 	backup.Unreadable = func(err *backupstore.FileError) { r.Logger.Warn("a stored file is not restored", "error", err) }
+	endOnDiskFault(r.Dir, "run the command again")
 	s, err := coordinator.Restore(cmd.Context(), backup, r)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", backup.Path, err)
 	}
 	cmd.PrintErrf("Cluster %s is restored as it was at %s UTC, with %d of %d files.\n%s\n",
 		s.Cluster, s.Time.Format(time.DateTime), s.Files, s.Files+s.Missing, nextSteps)
+	if s.Missing == 0 {
+		return nil
+	}
+	lack := fmt.Errorf("%d of the stored files are damaged or missing in the backup, and were not restored; "+
+		`"consort cluster status" names their jobs`, s.Missing)
+	if strict, _ := cmd.Flags().GetBool("strict"); strict {
+		return lack
+	}
+	cmd.PrintErrf("Warning: %v.\n", lack)
 	return nil
 }
 
@@ -62,6 +76,7 @@ The command needs no server. Run it as the user of the coordinator. If it is int
 		Example: "  consort cluster recover --data /var/lib/consort",
 		Args:    cobra.NoArgs,
 	}, func(cmd *cobra.Command, r coordinator.Rebuild) error {
+		endOnDiskFault(r.Dir, "run the command again")
 		if err := coordinator.Recover(cmd.Context(), r, new(net.Dialer).DialContext); err != nil {
 			return err
 		}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+
+	"consort/shared/mapfault"
 )
 
 const (
@@ -105,6 +107,7 @@ func (r *Replica) openLog() (err error) {
 // openWAL returns an error where raft-wal would end the process: it maps the list of its files into memory, and reads
 // it without checks.
 func (r *Replica) openWAL(dir string) (err error) {
+	defer mapfault.Suspend()()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if recover() != nil {

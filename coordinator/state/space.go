@@ -10,8 +10,8 @@ import (
 const neededSpace = 32 << 20
 
 // checkSpace fails if the disk is almost full. Badger writes through memory maps of sparse files, so it gets no error
-// from a full disk: the kernel ends the process with SIGBUS. The files cannot be allocated in advance, because Badger
-// writes to each as soon as it has created it.
+// from a full disk: the kernel sends SIGBUS, and package mapfault ends the process at once. The files cannot be
+// allocated in advance, because Badger writes to each as soon as it has created it.
 func (s *Store) checkSpace() error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(s.cfg.Dir, &disk); err != nil || disk.Blocks == 0 {
