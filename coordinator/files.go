@@ -53,8 +53,8 @@ func (s *Server) openFileStore(ctx context.Context) (err error) {
 	if bucket := s.cfg.Files.S3; bucket != nil {
 		store, err = s3.Open(ctx, s3.Config{
 			Bucket: *bucket, Cluster: s.identity.Cluster, Owner: hex.EncodeToString(s.ca.Fingerprint()),
-			Leading: s.replica.Leading,
-			Disk:    s.files, Records: records, Hints: &s.fileHints, Grace: grace, WallClock: s.cfg.WallClock, Logger: logger,
+			Replica: s.replica, Port: s.port,
+			Disk: s.files, Records: records, Hints: &s.fileHints, Grace: grace, WallClock: s.cfg.WallClock, Logger: logger,
 		})
 		if err != nil {
 			return fmt.Errorf("files.s3: %w", err)

@@ -96,7 +96,7 @@ func (s *Service) count(ctx context.Context) (*userapi.Files, error) {
 		for i, condition := range s.Inspect(ctx, page) {
 			count.Total++
 			count.Bytes += page[i].Size
-			if by[condition]++; by[condition] <= maxExamples && condition != Complete && condition != Safe {
+			if by[condition]++; by[condition] <= maxExamples && condition != Complete && condition != Safe && condition != Moving {
 				examples[condition] = append(examples[condition], s.describe(page[i], condition))
 			}
 		}
@@ -105,6 +105,7 @@ func (s *Service) count(ctx context.Context) (*userapi.Files, error) {
 	if err != nil {
 		return nil, err
 	}
+	count.Moving = by[Moving]
 	count.Copying, count.Unsafe, count.Away, count.Lost = by[Safe], by[Unsafe], by[Away], by[Lost]
 	for _, condition := range []Condition{Lost, Away, Unsafe} {
 		count.Examples = append(count.Examples, examples[condition]...)

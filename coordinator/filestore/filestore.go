@@ -46,6 +46,7 @@ type Condition string
 const (
 	Complete Condition = "complete" // it has all wanted copies
 	Safe     Condition = "safe"     // it survives the loss of any one node; more copies are wanted
+	Moving   Condition = "moving"   // it is safe on the disks of the nodes, and not yet in the object store
 	Unsafe   Condition = "unsafe"   // only one node that answers has it
 	Away     Condition = "away"     // it cannot be read now
 	Lost     Condition = "lost"     // no intact copy exists

@@ -87,6 +87,26 @@ func TestMoveToObjectStore(t *testing.T) {
 	w.wantReadable(0, f)
 }
 
+// TestStatusDuringMove counts before the nodes begin to upload. Only a real lack of copies is a problem.
+func TestStatusDuringMove(t *testing.T) {
+	server, w := testenv.NewS3Server(t), newWorld(t, 3, withoutPasses)
+	elsewhere, single, lost := w.upload(0, random(100)), w.upload(0, random(100)), w.upload(0, random(100))
+	w.waitHolders(3, elsewhere, single, lost)
+	for node := range w.nodes {
+		w.stop(node)
+		w.start(node, inBucket(server))
+	}
+	for i, f := range []file{elsewhere, single, lost} {
+		for node := range i + 1 {
+			w.must(os.Remove(w.pathOn(node, f)))
+		}
+	}
+	count := w.waitCount("one file is lost", func(c *userapi.Files) bool { return c.Lost == 1 })
+	if count.Moving != count.Total-2 || count.Unsafe != 1 || len(count.Examples) != 2 {
+		t.Errorf("%+v; want one file unsafe, one lost, and all others moving", count)
+	}
+}
+
 func TestWrongBucket(t *testing.T) {
 	server := testenv.NewS3Server(t)
 	for want, mistake := range map[string]option{

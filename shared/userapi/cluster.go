@@ -45,6 +45,7 @@ type Files struct {
 	Total    int          `json:"total"`
 	Bytes    int64        `json:"bytes"`    // of one copy of each
 	Copying  int          `json:"copying"`  // safe, but with fewer copies than wanted
+	Moving   int          `json:"moving"`   // safe on the disks of the nodes, and not yet in the object store
 	Unsafe   int          `json:"unsafe"`   // only one node that answers has them
 	Away     int          `json:"away"`     // they cannot be read now
 	Lost     int          `json:"lost"`     // no intact copy exists

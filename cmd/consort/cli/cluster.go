@@ -95,6 +95,9 @@ func filesText(f *userapi.Files) string {
 	if n := f.Unsafe + f.Away + f.Lost; n > 0 {
 		verdict = fmt.Sprint(n, " not safe")
 	}
+	if f.Moving > 0 {
+		verdict += fmt.Sprintf(", %d not yet moved to the object store", f.Moving)
+	}
 	if f.Copying > 0 {
 		verdict += fmt.Sprintf(", %d with fewer copies than wanted", f.Copying)
 	}

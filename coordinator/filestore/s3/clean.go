@@ -108,7 +108,7 @@ func (s *Store) moveToBucket(ctx context.Context, f content.File, storedBefore t
 // removeUnused returns the versions of the objects without a record. It removes those that were the same at the last
 // call. So the clock of the object store does not matter.
 func (s *Store) removeUnused(ctx context.Context, last map[string]string) (map[string]string, error) {
-	if !s.cfg.Leading() {
+	if !s.cfg.Replica.Leading() {
 		return nil, nil
 	}
 	if err := errors.Join(s.cfg.Records.State.WaitChecked(ctx), s.checkOwner(ctx)); err != nil {
@@ -125,7 +125,7 @@ func (s *Store) removeUnused(ctx context.Context, last map[string]string) (map[s
 				failure = err
 			}
 		}
-		return s.cfg.Leading()
+		return s.cfg.Replica.Leading()
 	})
 	return unused, errors.Join(err, failure)
 }

@@ -159,24 +159,31 @@ func (s *Store) isDamaged(sum string, object minio.ObjectInfo) bool {
 
 // Inspect lists the objects from the first of the files to the last.
 func (s *Store) Inspect(ctx context.Context, files []content.File) []filestore.Condition {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	listing, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	first, last := files[0].SHA256, files[len(files)-1].SHA256
 	found := map[content.File]bool{}
-	err := s.list(ctx, s.key(first[:len(first)-1]), func(sum string, object minio.ObjectInfo) bool {
+	err := s.list(listing, s.key(first[:len(first)-1]), func(sum string, object minio.ObjectInfo) bool {
 		found[content.File{SHA256: sum, Size: object.Size}] = !s.isDamaged(sum, object)
 		return sum < last
 	})
 
 	conditions := make([]filestore.Condition, len(files))
+	var absent []content.File
+	for _, f := range files {
+		if !found[f] {
+			absent = append(absent, f)
+		}
+	}
+	onDisks := s.inspectDisks(ctx, absent)
 	for i, f := range files {
-		conditions[i] = filestore.Lost
-		if found[f] {
+		switch c := onDisks[f]; {
+		case found[f]:
 			conditions[i] = filestore.Complete
-		} else if _, notHere := s.cfg.Disk.Stat(f.SHA256); notHere == nil {
-			conditions[i] = filestore.Unsafe
-		} else if err != nil {
+		case err != nil && c == filestore.Lost:
 			conditions[i] = filestore.Away
+		default:
+			conditions[i] = c
 		}
 	}
 	return conditions

@@ -23,6 +23,8 @@ import (
 
 	"consort/coordinator/content"
 	"consort/coordinator/filestore"
+	"consort/coordinator/peer"
+	"consort/coordinator/replica"
 )
 
 // askTimeout limits requests that move no file, and the wait for the first byte of a file.
@@ -37,7 +39,8 @@ type Config struct {
 	Disk    *content.Store
 	Records filestore.Records
 	Hints   *filestore.Hints
-	Leading func() bool
+	Replica *replica.Replica
+	Port    *peer.Port
 	// Grace is how long an object without a record is kept.
 	Grace     time.Duration
 	WallClock func() time.Time
@@ -73,6 +76,7 @@ func Open(ctx context.Context, cfg Config) (_ *Store, err error) {
 	if err != nil {
 		cfg.Logger.Error("the object store does not answer; requests with files fail until it does", "error", err)
 	}
+	cfg.Port.Handle(callOnDisk, cfg.Replica.FromMembers(peer.JSONHandler(s.handleOnDisk)))
 	return s, nil
 }
 
