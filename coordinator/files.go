@@ -78,7 +78,7 @@ func (s *Server) takeOwnEvents(events []state.Event) []state.Event {
 		case state.FileEvent:
 			s.fileHints.Add(e.File)
 		case state.AttemptEvent:
-			s.endedAttempts.Ended(e.Definition, e.Attempt)
+			s.endedAttempts.Ended(e.Definition, e.Owner, e.Attempt)
 		default:
 			others = append(others, e)
 		}

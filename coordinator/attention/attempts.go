@@ -40,7 +40,7 @@ type codeAtSite struct{ site, code string }
 
 // streak has the failures of a code at a site since the code last ran there.
 type streak struct {
-	jobs     []string // the first manyFailures
+	causes   []string // the first manyFailures different ones; see causeOf
 	software bool     // the site could not provide the software
 	message  string   // of the last failure
 	first    time.Time
@@ -86,8 +86,8 @@ func NewAttempts() *Attempts {
 	return a
 }
 
-// Ended takes an attempt of a code that has ended. It does not block.
-func (a *Attempts) Ended(code string, ended *state.Attempt) {
+// Ended takes an attempt of a code that has ended, and the owner of its job. It does not block.
+func (a *Attempts) Ended(code, owner string, ended *state.Attempt) {
 	if a.counting.Load() {
 		a.count(ended)
 	}
@@ -99,7 +99,7 @@ func (a *Attempts) Ended(code string, ended *state.Attempt) {
 		if a.streaks[at] == nil {
 			a.streaks[at] = &streak{first: time.UnixMicro(ended.ClosedUs)}
 		}
-		a.streaks[at].add(ended)
+		a.streaks[at].add(owner, ended)
 	case ended.State == state.AttemptCommitted, ended.Checkpoint != nil,
 		ended.State == state.AttemptFailed && ended.RunningUs > 0 &&
 			(class == definition.ClassUser || class == definition.ClassDefinition):
@@ -121,9 +121,19 @@ func (a *Attempts) count(ended *state.Attempt) {
 	}
 }
 
-func (s *streak) add(failed *state.Attempt) {
-	if len(s.jobs) < manyFailures && !slices.Contains(s.jobs, failed.Job) {
-		s.jobs = append(s.jobs, failed.Job)
+// causeOf returns what the failures have in common that count as one: their job, or their owner if an input could not or
+// may not be fetched. One user's bad URLs say nothing about the site.
+func causeOf(owner string, failed *state.Attempt) string {
+	class := definition.Class(failed.Class)
+	if (class == definition.ClassTransfer || class == definition.ClassSiteConfig) && strings.HasPrefix(failed.Message, "input ") {
+		return "inputs of " + owner
+	}
+	return failed.Job
+}
+
+func (s *streak) add(owner string, failed *state.Attempt) {
+	if cause := causeOf(owner, failed); len(s.causes) < manyFailures && !slices.Contains(s.causes, cause) {
+		s.causes = append(s.causes, cause)
 	}
 	s.last = time.UnixMicro(failed.ClosedUs)
 	if isSoftware := strings.HasPrefix(failed.Message, siteapi.SoftwareFailure(failed.Site)); isSoftware || !s.software {
@@ -138,7 +148,7 @@ func (a *Attempts) lines(now time.Time) map[string][]userapi.Attention {
 	maps.DeleteFunc(a.streaks, func(_ codeAtSite, s *streak) bool { return now.Sub(s.last) > forgetAfter })
 	bySite := map[string][]userapi.Attention{}
 	for at, s := range a.streaks {
-		if s.software || len(s.jobs) == manyFailures {
+		if s.software || len(s.causes) == manyFailures {
 			bySite[at.site] = append(bySite[at.site], s.line(at))
 		}
 	}

@@ -21,6 +21,9 @@ func TestFailuresAtSite(t *testing.T) {
 		'i': {State: state.AttemptFailed, Class: "user"}, // before the code has started
 		'l': {State: state.AttemptLost, Class: "lost"},
 		'c': {State: state.AttemptCommitted},
+		'x': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
+		'y': {State: state.AttemptFailed, Class: "site-config", Message: "input data: the policy does not allow it"},
+		'z': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
 	}
 	for _, c := range []struct {
 		ends   string
@@ -31,6 +34,7 @@ func TestFailuresAtSite(t *testing.T) {
 		{ends: "ss"}, {ends: "sss", want: kindSiteFailing}, {ends: "sss", oneJob: true}, {ends: "sscs"}, {ends: "sssu"},
 		{ends: "uuulll"}, {ends: "m", want: kindSiteSoftware}, {ends: "misss", want: kindSiteSoftware}, {ends: "mc"},
 		{ends: "m", later: 23 * time.Hour, want: kindSiteSoftware}, {ends: "m", later: 25 * time.Hour},
+		{ends: "xxxyyy"}, {ends: "xyz", want: kindSiteFailing}, // each letter has its own owner
 	} {
 		a := NewAttempts()
 		for i, letter := range c.ends {
@@ -39,9 +43,9 @@ func TestFailuresAtSite(t *testing.T) {
 			if c.oneJob {
 				end.Job = "0"
 			}
-			a.Ended("fit", end)
+			a.Ended("fit", string(letter), end)
 		}
-		a.Ended("another-code", ends['c'])
+		a.Ended("another-code", "", ends['c'])
 		got := ""
 		for _, line := range a.lines(now.Add(c.later))["paris"] {
 			got += line.Kind

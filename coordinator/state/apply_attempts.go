@@ -380,7 +380,7 @@ func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 	}
 	t.noteAtSite(j, a)
 	j.AttemptOpen = false
-	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Attempt: a})
+	t.events = append(t.events, Event{Kind: AttemptEvent, Definition: j.Definition, Owner: j.Owner, Attempt: a})
 }
 
 // queuePurge requests the removal of the staged manifest of an attempt without results.

@@ -70,7 +70,7 @@ const (
 type Event struct {
 	Kind       EventKind
 	Job        string // JobEvent; SweepEvent: the id of the sweep
-	Owner      string // JobEvent, SweepEvent
+	Owner      string // JobEvent, SweepEvent, AttemptEvent
 	Definition string // JobEvent, DefinitionEvent, AttemptEvent
 	Site       string // SiteEvent; JobEvent: of the current attempt
 	File       string // FileEvent: its SHA-256
