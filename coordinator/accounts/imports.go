@@ -24,6 +24,36 @@ import (
 // importedTokenName says what an imported token is for.
 const importedTokenName = "imported"
 
+// EarlierImports returns the imported users and tokens, so that an import can find those that its source has ended.
+func (s *Service) EarlierImports(ctx context.Context, p auth.Principal) (*userapi.EarlierImports, error) {
+	a, err := s.read(ctx, p, auth.Import, auth.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	list := &userapi.EarlierImports{Users: []userapi.EarlierUser{}, Applications: []userapi.EarlierToken{}}
+	tokens := map[string][]userapi.EarlierToken{}
+	for _, t := range a.Tokens("") {
+		if !t.Imported {
+			continue
+		}
+		token := userapi.EarlierToken{
+			ID: t.Id, SHA256: hex.EncodeToString(t.Sha256), Valid: s.TokenState(t) == TokenValid, Application: t.Application(),
+		}
+		if tokens[t.User] = append(tokens[t.User], token); token.Application != "" {
+			list.Applications = append(list.Applications, token)
+		}
+	}
+	for _, u := range a.Users() {
+		if u.Former != nil && u.RemovedUs == 0 {
+			list.Users = append(list.Users, userapi.EarlierUser{
+				ID: u.Name, Name: u.Former.Name, Key: hex.EncodeToString(u.Former.Account), Disabled: u.Former.Disabled,
+				Operator: slices.Contains(u.Roles, state.RoleOperator), Tokens: tokens[u.Name],
+			})
+		}
+	}
+	return list, nil
+}
+
 // UserImport imports users from one source. It is not safe for concurrent use.
 type UserImport struct {
 	s      *Service
@@ -77,7 +107,7 @@ func (m *UserImport) Add(ctx context.Context, u userapi.ImportedUser) (userapi.I
 		u = userapi.ImportedUser{Name: u.Name + "@" + u.Application, Application: u.Application}
 	}
 
-	account := sha256.Sum256(fmt.Appendf(nil, "%q%q%q%q", m.source, u.Name, u.Account, u.Application))
+	account := u.Key(m.source)
 	body := &command.ImportUser{Name: m.byAccount[account], Former: &command.FormerUser{
 		Name: u.Name, Account: account[:], Disabled: u.Disabled, Groups: slices.Sorted(slices.Values(u.Groups)),
 	}}

@@ -8592,6 +8592,7 @@ type SetAccess struct {
 	Users         []string               `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"` // at most 500 users and groups
 	Groups        []string               `protobuf:"bytes,4,rep,name=groups,proto3" json:"groups,omitempty"`
 	ByOperator    bool                   `protobuf:"varint,600,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"` // authors cannot change the rule, unless it is empty; from level 12
+	Ahead         bool                   `protobuf:"varint,620,opt,name=ahead,proto3" json:"ahead,omitempty"`                             // the definition need not exist yet; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8657,6 +8658,13 @@ func (x *SetAccess) GetGroups() []string {
 func (x *SetAccess) GetByOperator() bool {
 	if x != nil {
 		return x.ByOperator
+	}
+	return false
+}
+
+func (x *SetAccess) GetAhead() bool {
+	if x != nil {
+		return x.Ahead
 	}
 	return false
 }
@@ -11945,14 +11953,15 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\"1\n" +
 	"\vRevokeToken\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\"\xc9\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\"\xe0\x01\n" +
 	"\tSetAccess\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".consort.command.v1.SetAccess.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05users\x18\x03 \x03(\tR\x05users\x12\x16\n" +
 	"\x06groups\x18\x04 \x03(\tR\x06groups\x12 \n" +
 	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
-	"byOperator\" \n" +
+	"byOperator\x12\x15\n" +
+	"\x05ahead\x18\xec\x04 \x01(\bR\x05ahead\" \n" +
 	"\x04Kind\x12\x0e\n" +
 	"\n" +
 	"DEFINITION\x10\x00\x12\b\n" +

@@ -43,7 +43,7 @@ const (
 // NeededLevel returns the level from which a command may be in the log.
 func (c *Command) NeededLevel() uint32 {
 	switch {
-	case slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).hasMode),
+	case slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).hasMode), c.GetSetAccess().GetAhead(),
 		c.facts().GetUsage().GetNodeMemoryBytes() != 0:
 		return LevelThirdRelease
 	case c.namesPortals(), c.GetAddLink().GetTransfers(), c.GetSetAccess().GetByOperator(),

@@ -78,6 +78,9 @@ func (s *Service) ImportJobs(
 		}
 		j, err := s.prepare(ctx, source, &given[i], &outcomes[i])
 		if err == nil {
+			err = s.bundleInputs(ctx, p, j)
+		}
+		if err == nil {
 			err = s.stage(ctx, p, j)
 		}
 		if err != nil {

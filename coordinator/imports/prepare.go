@@ -80,7 +80,7 @@ func (s *Service) prepare(
 	j.body = &command.ImportedJob{
 		Request: r, FormerId: given.FormerID, Phase: given.Phase, Unended: given.Unended, Public: given.Public,
 		CreatedUs: given.Created.UnixMicro(), StartedUs: micros(given.Started), EndedUs: micros(given.Ended),
-		Message: j.clip("message", given.Message, state.MaxImportedMessage), BatchId: given.BatchID,
+		Message: j.message(), BatchId: given.BatchID,
 	}
 	return j, cmp.Or(j.addInputs(), j.addLogs(), j.addResults())
 }
@@ -97,6 +97,16 @@ func (j *preparedJob) clip(what, text string, limit int) string {
 		j.notef("only the first %d bytes of its %s are kept", limit, what)
 	}
 	return command.Clip(text, limit)
+}
+
+// message returns the job's message. If that is cut, its end says so.
+func (j *preparedJob) message() string {
+	text, limit := j.given.Message, state.MaxImportedMessage(uws.Phase(j.given.Phase))
+	if len(text) <= limit {
+		return text
+	}
+	end := fmt.Sprintf("… (cut by the import; the whole message had %d bytes)", len(text))
+	return j.clip("message", text, limit-len(end)) + end
 }
 
 // parameters returns the values as they are. A draft keeps only those that it can run with.

@@ -85,6 +85,13 @@ func (s *Service) holdFolders(ctx context.Context, p auth.Principal, lists folde
 	return nil
 }
 
+// HoldImportedFolder makes in the input for a folder whose files are stored. The caller has checked that p may import.
+func (s *Service) HoldImportedFolder(ctx context.Context, p auth.Principal, in *command.Input, list filelist.List) error {
+	lists := folderLists{}
+	lists.add(in, list)
+	return s.holdFolders(ctx, p, lists)
+}
+
 func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelist.List) error {
 	text := list.Text()
 	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(text), int64(len(text)))

@@ -361,7 +361,9 @@ func (t *tx) setAccess(c *command.SetAccess) *command.Result {
 		return refuse(command.Result_TOO_LARGE, "a rule has at most %d users and groups", maxNames)
 	}
 	name, refusal := t.restrictedName(c.Kind, c.Name)
-	if refusal != nil {
+	if refusal != nil && t.isRuleAhead(c) {
+		name = c.Name
+	} else if refusal != nil {
 		return refusal
 	}
 	for _, user := range c.Users {
@@ -384,6 +386,12 @@ func (t *tx) setAccess(c *command.SetAccess) *command.Result {
 	rule.Users, rule.Groups = users, groups
 	rule.ByOperator = c.ByOperator && rule.IsRestricted()
 	return t.saveAccount(keyAccess(c.Kind, name), rule)
+}
+
+// isRuleAhead reports whether a rule may be set although its definition does not exist: the command asks for that, or an
+// earlier one has.
+func (t *tx) isRuleAhead(c *command.SetAccess) bool {
+	return c.Kind == command.SetAccess_DEFINITION && ids.ValidName(c.Name) && (c.Ahead || t.has(keyAccess(c.Kind, c.Name)))
 }
 
 // restrictedName returns the name of the site or definition of a rule. A definition can be given by an alias.

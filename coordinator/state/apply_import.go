@@ -15,8 +15,13 @@ import (
 // An imported job has no attempt. Like a job with reused results, it has its manifest under importedEpoch.
 const importedEpoch = 1
 
-// MaxImportedMessage is the greatest length in bytes of the message of an imported job.
-const MaxImportedMessage = 4 << 10
+// MaxImportedMessage returns the greatest length in bytes of the message of an imported job in a phase.
+func MaxImportedMessage(p uws.Phase) int {
+	if p == uws.Error {
+		return 4 << 10
+	}
+	return maxReason
+}
 
 func (t *tx) importJobs(c *command.ImportJobs) *command.Result {
 	if c.Source == "" || len(c.Source) > maxText {
@@ -148,7 +153,7 @@ func importedRecord(id string, c *command.ImportedJob, spec *Spec) *Job {
 		Former: &Former{Id: c.FormerId, BatchId: c.BatchId, Public: c.Public, Unended: c.Unended || p == uws.Pending},
 	}
 	if p == uws.Error {
-		j.Failure = &Failure{Class: string(definition.ClassDefinition), Message: command.Clip(c.Message, MaxImportedMessage)}
+		j.Failure = &Failure{Class: string(definition.ClassDefinition), Message: command.Clip(c.Message, MaxImportedMessage(p))}
 		if c.Unended {
 			j.Failure.Class = string(definition.ClassLost)
 		}

@@ -2,6 +2,8 @@ package userapi
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -44,7 +46,8 @@ type ImportedJob struct {
 	RunLimitSeconds int64     `json:"runLimitSeconds,omitempty"`
 
 	Values []ImportedValue `json:"values,omitempty"`
-	Inputs []ImportedFile  `json:"inputs,omitempty"`
+	// If there are more than 100 Inputs, the last files form the folder other_inputs, unless the job is a draft.
+	Inputs []ImportedFile `json:"inputs,omitempty"`
 	// Results has each file of a pattern. Results whose names are not valid here form the collection other_results.
 	Results []ImportedFile `json:"results,omitempty"`
 	// Logs are named stdout, stderr, provenance.json, provenance.xml and provenance.svg.
@@ -119,11 +122,46 @@ type ImportedUser struct {
 	Groups       []string  `json:"groups,omitempty"` // that exist
 }
 
+// Key identifies the account in all imports from a source.
+func (u ImportedUser) Key(source string) [sha256.Size]byte {
+	return sha256.Sum256(fmt.Appendf(nil, "%q%q%q%q", source, u.Name, u.Account, u.Application))
+}
+
+// EarlierImports is the response to GET /api/v1/imports/accounts.
+type EarlierImports struct {
+	Users        []EarlierUser  `json:"users"`
+	Applications []EarlierToken `json:"applications"` // their imported tokens
+}
+
+// EarlierUser is a user who was imported, and is not removed.
+type EarlierUser struct {
+	ID       string         `json:"id"`                 // the name here
+	Name     string         `json:"name"`               // in the other system
+	Key      string         `json:"key"`                // SHA-256 of source, name, account and application, each quoted
+	Disabled bool           `json:"disabled,omitempty"` // by the last import
+	Operator bool           `json:"operator,omitempty"` // no import disables an operator
+	Tokens   []EarlierToken `json:"tokens,omitempty"`   // only the imported ones
+}
+
+// EarlierToken is a token that was imported.
+type EarlierToken struct {
+	ID          string `json:"id"`
+	SHA256      string `json:"sha256"`
+	Valid       bool   `json:"valid"`
+	Application string `json:"application,omitempty"`
+}
+
 // ImportedApplication is the body of POST /api/v1/imports/applications.
 type ImportedApplication struct {
 	Name        string   `json:"name"`
 	TokenSHA256 string   `json:"tokenSha256"` // in hexadecimal
 	Codes       []string `json:"codes"`
+}
+
+// EarlierImports returns the users and tokens that imports have added.
+func (c *Client) EarlierImports(ctx context.Context) (*EarlierImports, error) {
+	list := new(EarlierImports)
+	return list, c.getJSON(ctx, "/imports/accounts", nil, list)
 }
 
 // CheckImport returns what ImportJobs would do with jobs that have these former ids. Only those that would be added or

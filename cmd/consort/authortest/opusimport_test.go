@@ -312,6 +312,60 @@ func TestOpusImportKeepsOutWhomOpusKeptOut(t *testing.T) {
 	}
 }
 
+func TestOpusImportEndsWhatOpusHasEnded(t *testing.T) {
+	w := newOpusWorld(t, "")
+	leaked, renewed := opustest.User{Name: "carol", Token: "leaked"}, opustest.User{Name: "carol", Token: "renewed"}
+	jobless, boss := opustest.User{Name: "jobless", Token: "j"}, opustest.User{Name: "boss", Token: "b"}
+	w.change(func(in *opustest.Installation) {
+		for _, u := range []opustest.User{leaked, jobless, boss} {
+			in.AddUser(u, "all")
+		}
+	})
+	w.runImport(0)
+	foreign := userapi.ImportedUser{Name: "foreign", TokenSHA256: fmt.Sprintf("%x", sha256.Sum256([]byte("f")))}
+	foreign.Account = foreign.TokenSHA256
+	if _, err := w.API().ImportUsers(t.Context(), "another system", []userapi.ImportedUser{foreign}); err != nil {
+		t.Fatal(err)
+	}
+	w.operator.ok("user set boss --role operator")
+	ownToken := opustest.User{Name: "carol", Token: w.operator.ok("token add --name own --user carol")}
+
+	w.change(func(in *opustest.Installation) {
+		in.Exec("UPDATE users SET token = 'renewed' WHERE name = 'carol'")
+		in.Exec("DELETE FROM users WHERE name IN ('jobless', 'boss', ?)", opustest.Ben.Name)
+	})
+	settings, err := os.ReadFile(w.Settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, w.Settings, strings.ReplaceAll(string(settings), opustest.Visitor.Token, "new-token-of-portal"))
+
+	planned := w.runImport(0, "--dry-run")
+	w.wantStatus(http.StatusOK, leaked, "/jdl")
+	w.wantStatus(http.StatusOK, jobless, "/jdl")
+	for _, r := range []opusReport{planned, w.runImport(0)} {
+		if r.EndedTokens != 3 || r.DisabledUsers != 2 {
+			t.Errorf("%+v; want 3 ended tokens and 2 disabled users", r.Summary)
+		}
+		r.wantNote(t, "carol", "replaced or deleted the token of carol", false)
+		r.wantNote(t, "portal", "replaced", false)
+		r.wantNote(t, opustest.Ben.Name, "is disabled", false)
+	}
+	for u, status := range map[opustest.User]int{
+		leaked: 401, jobless: 401, boss: 401, opustest.Ben: 401, opustest.Visitor: 401,
+		renewed: 200, ownToken: 200, opustest.Ann: 200, {Name: "foreign", Token: "f"}: 200, {Name: "alice", Token: coordtest.Alice}: 200,
+	} {
+		w.wantStatus(status, u, "/jdl")
+	}
+
+	w.operator.ok("user set jobless --disabled=false")
+	if r := w.runImport(0); r.EndedTokens+r.DisabledUsers > 0 {
+		t.Errorf("a third run: %+v; want that it ends nothing", r.Summary)
+	}
+	w.wantStatus(http.StatusOK, jobless, "/jdl")
+	w.wantStatus(http.StatusUnauthorized, opustest.Ben, "/jdl")
+}
+
 func TestOpusReportQuotesNames(t *testing.T) {
 	w := newOpusWorld(t, "")
 	w.change(func(in *opustest.Installation) {
@@ -356,6 +410,11 @@ func TestOpusImportCanBeInterrupted(t *testing.T) {
 			t.Fatalf("run %d: status %d; want 130 or 0", runs, status)
 		}
 		cancel()
+		for _, code := range []string{"countwords", "cut-spectrum"} {
+			if a := w.GetAs(coordtest.Bob, "/api/v1/definitions/"+code); a.Status != http.StatusNotFound {
+				t.Fatalf("after run %d, a user without a role gets %d for %s; want 404", runs, a.Status, code)
+			}
+		}
 	}
 	if r := w.runImport(0); runs < 10 || r.Jobs != (move.Counts{Kept: 12}) || r.Versions != (move.Counts{Kept: 4}) || len(w.jobs()) != 12 {
 		t.Errorf("after %d runs: %+v; want each job and version once", runs, r.Summary)

@@ -169,6 +169,10 @@ func (a *App) printOpusReport(r opusReport, s installation.Settings) error {
 	if r.IdleCallers > 0 {
 		fmt.Fprintf(&text, "Callers without jobs and roles, who get no account: %d.\n", r.IdleCallers)
 	}
+	if r.EndedTokens+r.DisabledUsers > 0 {
+		fmt.Fprintf(&text, "Replaced or deleted in OPUS since an earlier run: %d tokens are ended, %d users are disabled.\n",
+			r.EndedTokens, r.DisabledUsers)
+	}
 	if !s.CheckOwner {
 		text.WriteString("CHECK_OWNER was off, so all callers can read the imported jobs at their old addresses. New jobs are private.\n")
 	}

@@ -321,6 +321,6 @@ func (h *Handlers) setAccess(c *fiber.Ctx) error {
 		return err
 	}
 	return sendSaved(c, false, h.Accounts.SetAccess(request.Context(c), request.Principal(c), &command.SetAccess{
-		Kind: kind, Name: r.Name, Users: r.Users, Groups: r.Groups,
+		Kind: kind, Name: r.Name, Users: r.Users, Groups: r.Groups, Ahead: r.Ahead,
 	}))
 }

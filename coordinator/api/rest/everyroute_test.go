@@ -182,6 +182,7 @@ func (c *contract) useImports() {
 	}
 	c.call(200, "POST /imports/applications", `{"name":"portal","tokenSha256":"`+file.SHA256()+`","codes":["trial"]}`)
 	c.call(200, "POST /imports/users", `{"source":"old","users":[{"name":"alice"}]}`)
+	c.call(200, "GET /imports/accounts", "")
 	c.call(200, "POST /imports/jobs/check", `{"source":"old","formerIds":["a1"]}`)
 	c.call(200, "POST /imports/files/check", `{"sha256":["`+file.SHA256()+`"]}`)
 	c.Want(204, c.send(coordtest.Request{Method: "POST", Path: "/imports/files", Body: &archive}))

@@ -13,6 +13,8 @@ import (
 func (h *Handlers) importRoutes() []*route.Route {
 	batch := fmt.Sprintf("For operators. A request has at most %d entries, and can be repeated.", userapi.MaxImportBatch)
 	return []*route.Route{
+		route.New("GET /imports/accounts", "listImportedAccounts", h.listImportedAccounts,
+			"List the users and tokens that imports have added").Note("For operators.").Gives(userapi.EarlierImports{}),
 		route.New("POST /imports/applications", "importApplication", h.importApplication,
 			"Import the token of an application of another system").Note("For operators. A repetition sets its codes.").
 			Takes(userapi.ImportedApplication{}).Gives(userapi.ImportOutcome{}),
@@ -44,6 +46,14 @@ func sendOutcomes(c *fiber.Ctx, outcomes []userapi.ImportOutcome, err error) err
 		return err
 	}
 	return c.JSON(userapi.ImportOutcomes{Outcomes: outcomes})
+}
+
+func (h *Handlers) listImportedAccounts(c *fiber.Ctx) error {
+	list, err := h.Accounts.EarlierImports(request.Context(c), request.Principal(c))
+	if err != nil {
+		return err
+	}
+	return c.JSON(list)
 }
 
 func (h *Handlers) importApplication(c *fiber.Ctx) error {

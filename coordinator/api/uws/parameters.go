@@ -2,6 +2,7 @@ package uws
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gofiber/fiber/v2"
@@ -44,16 +45,18 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 	}
 
 	name, n, ok := parseInputID(id)
-	declared := j.Definition.Input(name)
-	if !ok || declared == nil {
+	isFile := func(in *command.Input) bool { return in.Name == name && in.Source != command.Input_PARAMETERS }
+	if declared := j.Definition.Input(name); ok && declared != nil {
+		name = declared.Name
+	} else if !ok || !slices.ContainsFunc(j.Spec.Inputs, isFile) { // an imported job can have undeclared inputs
 		return httperror.NotFound("the job has no such parameter")
 	}
-	in := nthInput(j, declared.Name, n)
+	in := nthInput(j, name, n)
 	if err := h.Jobs.FetchInput(request.Context(c), j, in); err != nil {
 		return err
 	}
 	open := func() (*jobs.File, error) {
-		f, err := h.Jobs.OpenInput(j, declared.Name, n)
+		f, err := h.Jobs.OpenInput(j, name, n)
 		if err == nil {
 			h.linkProvenance(c, prov.InputID(&prov.Input{
 				SHA256: in.Sha256, Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult,

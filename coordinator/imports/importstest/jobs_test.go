@@ -210,7 +210,9 @@ func TestBadJobsDoNotStopOthers(t *testing.T) {
 		"result answer":  func(j *imported) { j.Results = []userapi.ImportedFile{good, good} },
 		"is unknown":     func(j *imported) { j.Logs = []userapi.ImportedFile{good} },
 		"needs a SHA":    func(j *imported) { j.Inputs = []userapi.ImportedFile{{Name: "data"}} },
-		"100 inputs":     func(j *imported) { j.Inputs = slices.Repeat([]userapi.ImportedFile{result("data", "a")}, 101) },
+		"were not sent": func(j *imported) {
+			j.Inputs = slices.Repeat([]userapi.ImportedFile{{Name: "data", FormerID: "e"}}, 101)
+		},
 		"too large": func(j *imported) {
 			j.Inputs = []userapi.ImportedFile{{Name: "data", SHA256: good.SHA256, URL: strings.Repeat("x", 70_000)}}
 		},
@@ -259,6 +261,37 @@ func TestJobsWithManyFiles(t *testing.T) {
 	w.wantText("/rest/trial/"+outcomes[1].ID+"/parameters/data", "6")
 	if report, err := w.operator.Verify(t.Context(), outcomes[0].ID); err != nil || !report.OK {
 		t.Errorf("verify: %+v, %v; want no fault", report, err)
+	}
+}
+
+func TestJobWithManyInputs(t *testing.T) {
+	w := newWorld(t)
+	many := job("many", "COMPLETED")
+	for i := range 150 {
+		many.Inputs = append(many.Inputs, w.file("data", "in.txt", fmt.Sprint("e", i), fmt.Sprint("text ", i, ".")))
+	}
+	many.Inputs = append(many.Inputs, userapi.ImportedFile{Name: "extra", URL: "https://example.org/x"})
+	outcome := w.importJobs("added", many)[0]
+	w.wantNote(outcome, "the last 52 files", "other_inputs")
+	at := "/rest/trial/" + outcome.ID
+	w.wantText(at+"/parameters/data.98", "text 97.")
+	w.WantWords(w.read(at+"/parameters/other_inputs"), "data.99/in.txt", "text 98.", "text 149.")
+	w.WantWords(w.read(at), "https://example.org/x")
+	w.read("/jobs/" + outcome.ID)
+	w.WantWords(w.read("/api/v1/jobs/"+outcome.ID+"/provenance?format=json"), "other_inputs")
+	w.read("/api/v1/jobs/" + outcome.ID + "/provenance?format=rocrate")
+	if report, err := w.operator.Verify(t.Context(), outcome.ID); err != nil || !report.OK {
+		t.Errorf("verify: %+v, %v; want no fault", report, err)
+	}
+}
+
+func TestCutMessageSaysSo(t *testing.T) {
+	w := newWorld(t)
+	for _, j := range []userapi.ImportedJob{job("failed", "ERROR"), job("aborted", "ABORTED")} {
+		j.Message = strings.Repeat("é", 2500)
+		outcome := w.importJobs("added", j)[0]
+		w.wantNote(outcome, "of its message")
+		w.WantWords(w.read("/api/v1/jobs/"+outcome.ID), "é… (cut by the import; the whole message had 5000 bytes)")
 	}
 }
 

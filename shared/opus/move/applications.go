@@ -27,6 +27,10 @@ func (m *mover) moveApplications(ctx context.Context) error {
 		if names[a.Token] != a.Name {
 			m.note("application", a.Name, "is called %s here", names[a.Token])
 		}
+		isEarlier := func(other installation.Application) bool { return other.Name == a.Name && other.Token < a.Token }
+		if slices.ContainsFunc(m.From.Settings.Applications, isEarlier) {
+			m.note("application", a.Name, "has several tokens, which act for the same users here")
+		}
 		codes := m.codesOf(a)
 		switch {
 		case !a.Active:
@@ -70,9 +74,7 @@ func (m *mover) moveApplications(ctx context.Context) error {
 func (m *mover) nameOf(a installation.Application) string {
 	name := opus.DefinitionName(a.Name) // the rule for names is the same
 	for _, other := range m.From.Settings.Applications {
-		if other.Name == a.Name && other.Token < a.Token {
-			m.note("application", a.Name, "has several tokens, which act for the same users here")
-		} else if other.Name != a.Name && name != a.Name && opus.DefinitionName(other.Name) == name {
+		if other.Name != a.Name && name != a.Name && opus.DefinitionName(other.Name) == name {
 			return opus.DefinitionName(name[:min(len(name), 20)] + "-" + hashOf(a.Name)[:6])
 		}
 	}

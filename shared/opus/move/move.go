@@ -56,6 +56,9 @@ type Summary struct {
 	ChangedFiles int `json:"changedFiles"`
 	// IdleCallers had neither jobs nor roles, and got no account.
 	IdleCallers int `json:"idleCallers"`
+	// EndedTokens and DisabledUsers count what an earlier run had imported, and OPUS has replaced or deleted since.
+	EndedTokens   int `json:"endedTokens"`
+	DisabledUsers int `json:"disabledUsers"`
 
 	// Current has NAME@VERSION of each code that users can run, and Restricted the names of those with an access rule.
 	Current    []string `json:"current"`
@@ -76,9 +79,10 @@ type mover struct {
 	Summary
 	source   string
 	accounts []*installation.Account
-	owners   map[installation.Login]string // names on the server; empty for anonymous
-	codes    map[string]*code              // by old name
-	copies   []jobCopy                     // one for each job, in their order
+	imported map[*installation.Account]bool // by an earlier run
+	owners   map[installation.Login]string  // names on the server; empty for anonymous
+	codes    map[string]*code               // by old name
+	copies   []jobCopy                      // one for each job, in their order
 	groups   map[string]userapi.Group
 	rules    map[string]userapi.Access // by the name of the definition
 	// applications has the names on the server of those that are there, by their tokens.

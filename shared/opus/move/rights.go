@@ -2,8 +2,10 @@ package move
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	"consort/shared/userapi"
@@ -84,12 +86,23 @@ func (m *mover) restrictAll(ctx context.Context) error {
 	return nil
 }
 
-// close gives a new definition a rule at once, so that it is not open to everybody until restrict has run.
+// closeAhead is close before a version is published. An older server refuses that for a new name.
+func (m *mover) closeAhead(ctx context.Context, c *code) error {
+	err := m.close(ctx, c)
+	var p *userapi.Problem
+	if c.exists || !errors.As(err, &p) || p.Status >= http.StatusInternalServerError || userapi.IsTemporary(err) {
+		return err
+	}
+	m.note("code", c.old, "gets its access rule only after it is published; if this import stops, repeat it at once (%v)", p)
+	return nil
+}
+
+// close gives a definition a first rule, so that it is not open to everybody until restrict has run.
 func (m *mover) close(ctx context.Context, c *code) error {
 	if rule := m.rules[c.name]; !m.From.Settings.CheckPermissions || len(rule.Users)+len(rule.Groups) > 0 {
 		return nil
 	}
-	return m.setRule(ctx, userapi.Access{Name: c.name, Groups: []string{allCodesGroup}})
+	return m.setRule(ctx, userapi.Access{Name: c.name, Groups: []string{allCodesGroup}, Ahead: !c.exists})
 }
 
 // restrict lets those use a code who had its role. The rule keeps the users and groups that did not come from OPUS.

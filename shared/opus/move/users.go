@@ -32,6 +32,9 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 	if m.accounts, err = m.From.Accounts(ctx); err != nil {
 		return err
 	}
+	if err := m.endAccounts(ctx); err != nil {
+		return err
+	}
 	heirs, err := m.findHeirs(ctx)
 	if err != nil {
 		return err
@@ -41,7 +44,7 @@ func (m *mover) moveUsers(ctx context.Context) (err error) {
 		switch {
 		case isAnonymous(a.Login):
 			m.owners[a.Login] = ""
-		case a.Jobs == 0 && len(a.Roles) == 0:
+		case a.Jobs == 0 && len(a.Roles) == 0 && !m.imported[a]:
 			m.IdleCallers++
 		case m.isApplication(a.Token), heirs[a] != nil:
 		case slices.Contains(weakTokens, a.Token), m.hasEnded(a):
@@ -110,7 +113,9 @@ func (m *mover) userOf(a *installation.Account) userapi.ImportedUser {
 		return u
 	}
 	if m.hasEnded(a) {
-		m.note("user", a.Name, "is not a user of OPUS any more, so an account without a token keeps its jobs")
+		if !m.imported[a] {
+			m.note("user", a.Name, "is not a user of OPUS any more, so an account without a token keeps its jobs")
+		}
 		return u
 	}
 	u.TokenSHA256 = hashOf(a.Token)
