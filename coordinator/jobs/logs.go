@@ -3,6 +3,7 @@ package jobs
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -32,10 +33,13 @@ type LogWindow struct {
 // Next returns the offset of the next piece.
 func (w *LogWindow) Next() int64 { return w.From + int64(len(w.Data)) }
 
-// ReadLog returns a piece of stdout or stderr of the job's newest attempt, from offset on. While the job runs, it
+// NewestAttempt stands for the epoch of a job's newest attempt.
+const NewestAttempt = 0
+
+// ReadLog returns a piece of stdout or stderr of the attempt with an epoch, from offset on. While the job runs, it
 // waits for new bytes, at most for wait.
 func (s *Service) ReadLog(
-	ctx context.Context, p auth.Principal, list, id, name string, offset int64, wait time.Duration,
+	ctx context.Context, p auth.Principal, list, id string, epoch uint64, name string, offset int64, wait time.Duration,
 ) (*LogWindow, error) {
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, err
@@ -52,7 +56,7 @@ func (s *Service) ReadLog(
 	timer := time.NewTimer(min(wait, MaxWait))
 	defer timer.Stop()
 	for timedOut := wait <= 0; ; {
-		w, err := s.readLog(ctx, p, list, id, name, offset)
+		w, err := s.readLog(ctx, p, list, id, epoch, name, offset)
 		if err != nil || len(w.Data) > 0 || w.Complete || timedOut || sub.Closed() {
 			return w, err
 		}
@@ -67,13 +71,16 @@ func (s *Service) ReadLog(
 }
 
 func (s *Service) readLog(
-	ctx context.Context, p auth.Principal, list, id, name string, offset int64,
+	ctx context.Context, p auth.Principal, list, id string, epoch uint64, name string, offset int64,
 ) (*LogWindow, error) {
-	j, attempt, err := s.newestAttempt(ctx, p, list, id)
+	j, attempt, err := s.findAttempt(ctx, p, list, id, epoch)
 	if err != nil {
 		return nil, err
 	}
 	ended := !j.AttemptOpen && uws.Phase(j.Phase).Final() // otherwise a retry may follow
+	if epoch != NewestAttempt {
+		ended = attempt.ClosedUs > 0
+	}
 	if attempt == nil {
 		return &LogWindow{From: offset, Complete: ended}, nil
 	}
@@ -102,15 +109,16 @@ func (s *Service) liveTail(
 	ctx context.Context, j *state.Job, a *state.Attempt, name string, offset int64,
 ) (attempts.Tail, error) {
 	r := attempts.LiveRead{Attempt: siteapi.AttemptRef{Job: j.Id, Epoch: a.Epoch}, Name: name, Offset: offset}
-	if j.AttemptOpen {
+	if j.AttemptOpen && a.Epoch == j.Epoch {
 		r.Site = a.Site
 	}
 	return s.cfg.Live.Read(ctx, r)
 }
 
-// newestAttempt returns a job with its newest attempt, or nil. That of an imported job has nothing but logs.
-func (s *Service) newestAttempt(
-	ctx context.Context, p auth.Principal, list, id string,
+// findAttempt returns a job with an attempt. The newest one is nil before the first lease; that of an imported job has
+// nothing but logs.
+func (s *Service) findAttempt(
+	ctx context.Context, p auth.Principal, list, id string, epoch uint64,
 ) (*state.Job, *state.Attempt, error) {
 	var j *state.Job
 	var attempt *state.Attempt
@@ -123,6 +131,12 @@ func (s *Service) newestAttempt(
 		}
 		if uws.Phase(j.Phase) == uws.Archived {
 			return fmt.Errorf("%w: %w", command.ErrNotFound, errDestroyed)
+		}
+		if epoch != NewestAttempt {
+			if attempt, err = v.Attempt(id, epoch); errors.Is(err, state.ErrNotFound) {
+				return fmt.Errorf("%w: job %s has no attempt %d", command.ErrInvalid, id, epoch)
+			}
+			return err
 		}
 		if j.RanElsewhere() {
 			spec, err := v.Spec(id)
@@ -185,13 +199,13 @@ func (t *LogText) Close() error {
 	return t.file.Close()
 }
 
-// OpenLog opens stdout or stderr of the job's newest attempt. It returns nil before the first attempt. The caller
+// OpenLog opens stdout or stderr of the attempt with an epoch. It returns nil before the first attempt. The caller
 // closes the log.
-func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id, name string) (*LogText, error) {
+func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id string, epoch uint64, name string) (*LogText, error) {
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, err
 	}
-	j, attempt, err := s.newestAttempt(ctx, p, "", id)
+	j, attempt, err := s.findAttempt(ctx, p, "", id, epoch)
 	if err != nil || attempt == nil {
 		return nil, err
 	}
@@ -212,18 +226,18 @@ func (s *Service) OpenLog(ctx context.Context, p auth.Principal, id, name string
 	}
 	return &LogText{
 		Reader: bytes.NewReader(tail.Data), Size: int64(len(tail.Data)), Lines: tail.Lines, Start: tail.Start,
-		Live: j.AttemptOpen,
+		Live: j.AttemptOpen && attempt.Epoch == j.Epoch,
 	}, nil
 }
 
 // StoredLog opens a complete log. While the job runs, it returns the bytes that are kept instead.
 func (s *Service) StoredLog(
-	ctx context.Context, p auth.Principal, list, id, name string,
+	ctx context.Context, p auth.Principal, list, id string, epoch uint64, name string,
 ) (*content.Reader, []byte, error) {
 	if err := attempts.CheckStream(name); err != nil {
 		return nil, nil, err
 	}
-	_, attempt, err := s.newestAttempt(ctx, p, list, id)
+	_, attempt, err := s.findAttempt(ctx, p, list, id, epoch)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -233,7 +247,7 @@ func (s *Service) StoredLog(
 			return f, nil, err
 		}
 	}
-	w, err := s.readLog(ctx, p, list, id, name, 0)
+	w, err := s.readLog(ctx, p, list, id, epoch, name, 0)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"consort/coordinator/command"
+	"consort/coordinator/state"
 	"consort/shared/siteapi"
 )
 
@@ -33,6 +34,13 @@ func (j *Job) Notes() []string {
 			notes = slices.Concat([]string{siteapi.InputNote + " " + in.Name + ": " + missing}, notes)
 		}
 	}
+	return j.visibleNotes(notes)
+}
+
+// NotesOf returns the notes of the site on one attempt, as far as the job's reader may know them.
+func (j *Job) NotesOf(a *state.Attempt) []string { return j.visibleNotes(a.GetFacts().GetNotes()) }
+
+func (j *Job) visibleNotes(notes []string) []string {
 	if len(j.Hidden.Inputs) == 0 && j.Hidden.ReusedFrom == "" || !slices.ContainsFunc(notes, isAboutInput) {
 		return notes
 	}

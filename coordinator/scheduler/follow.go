@@ -78,9 +78,9 @@ func (s *Scheduler) load() {
 	}
 
 	err := s.cfg.State.View(func(v *state.View) error {
-		used, err := v.AllCoreSeconds()
-		for owner, coreSeconds := range used {
-			s.queue.SetUse(owner, coreSeconds)
+		used, err := v.AllComputing()
+		for owner, u := range used {
+			s.queue.SetUse(owner, u.CoreSeconds, u.GPUSeconds)
 		}
 		return err
 	})

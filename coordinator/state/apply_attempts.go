@@ -373,6 +373,7 @@ func (t *tx) closeAttempt(c *command.CloseAttempt) *command.Result {
 func (t *tx) endAttempt(j *Job, a *Attempt, state string) {
 	a.State, a.ClosedUs = state, t.now
 	t.countCoreTime(j, a)
+	t.countPartLogs(j, a)
 	t.countUse(j, a)
 	t.put(keyAttempt(a.Job, a.Epoch), a)
 	if !a.MayResume { // a silent site has not reported yet what the attempt used and wrote

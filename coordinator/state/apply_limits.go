@@ -24,19 +24,19 @@ func isActive(j *Job) bool {
 		j.Owner == "" && phase(j) == uws.Pending
 }
 
-// StoredBytes returns the size of a job's inputs, results and checkpoint. Other jobs can have the same inputs. Those of
-// imported jobs do not count.
+// StoredBytes returns the size of a job's inputs, results and checkpoint, and of the logs of its parts. Other jobs can
+// have the same inputs. Those of imported jobs do not count.
 func StoredBytes(j *Job) int64 {
 	if !isListed(j) || j.IsAsImported() {
 		return 0
 	}
-	return j.InputBytes + j.ResultBytes + j.Checkpoint.GetSize()
+	return j.InputBytes + j.ResultBytes + j.Checkpoint.GetSize() + j.PartLogBytes
 }
 
 // ownBytes returns the bytes that count for a job itself. Shared inputs count for its owner; see countInputs.
 func ownBytes(j *Job) int64 {
 	if isListed(j) && j.InputsShared {
-		return j.ResultBytes + j.Checkpoint.GetSize()
+		return j.ResultBytes + j.Checkpoint.GetSize() + j.PartLogBytes
 	}
 	return StoredBytes(j)
 }
@@ -100,7 +100,7 @@ func (t *tx) updateUsage(before, after *Job) {
 }
 
 func (t *tx) saveUsage(owner string, u *Usage) {
-	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.coreSecondsAt(t.now) == 0 {
+	if u.Jobs == 0 && u.Bytes == 0 && u.Waiting == 0 && u.Uploads == 0 && u.computingAt(t.now) == (Computing{}) {
 		t.delete(keyUsage(owner))
 		return
 	}

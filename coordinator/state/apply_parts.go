@@ -82,6 +82,17 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	}
 }
 
+// countPartLogs adds the logs of an attempt that has ended to the bytes of a job that runs in parts. An attempt that may
+// resume ends again. The caller saves the job.
+func (t *tx) countPartLogs(j *Job, a *Attempt) {
+	if a.Part == 0 || a.MayResume || levelOf(t.batch.meta) < command.LevelThirdRelease {
+		return
+	}
+	for _, l := range a.GetFacts().GetLogs() {
+		j.PartLogBytes += l.Size
+	}
+}
+
 // dropCheckpoint requests the removal of a job's checkpoint, if it has one. The caller saves the job.
 func (t *tx) dropCheckpoint(j *Job) {
 	if j.Checkpoint != nil {

@@ -26,7 +26,10 @@ func (t *tx) countUse(j *Job, a *Attempt) {
 		c.Group, c.First = t.fairGroup(j.Owner), a.reachedCode() && !t.jobCountsEarlier(a)
 	}
 	resources := t.spec(j.Id).Resources
-	c.Cores, c.Gpus = CoresOf(resources), min(max(0, int64(resources.GetGpus())), 1<<20)
+	c.Cores, c.Gpus = CoresOf(resources), gpusOf(resources)
+	if levelOf(t.batch.meta) < command.LevelThirdRelease { // older nodes count the GPUs of only one task
+		c.Gpus = gpusOf(&command.Resources{Gpus: resources.GetGpus()})
+	}
 	c.EndedUs, c.WallMs = runOf(j, a, cmp.Or(a.ClosedUs, t.now))
 	c.CpuMs = min(whole(a.Facts.GetUsage().GetCpuSeconds()*1000), c.Cores*maxWallMs)
 

@@ -17,24 +17,33 @@ const MaxShare = 1_000
 // weekOf returns the number of a week since 1970. The core time of an owner is halved at the end of each.
 func weekOf(us int64) int64 { return us / (7 * 24 * time.Hour).Microseconds() }
 
-// coreSecondsAt returns the core time of an owner as it counts at a time.
-func (u *Usage) coreSecondsAt(us int64) int64 {
-	return u.CoreSeconds >> max(0, weekOf(us)-u.Week)
+// Computing is what an owner has used of the sites, halved at the end of each week.
+type Computing struct{ CoreSeconds, GPUSeconds int64 }
+
+// computingAt returns the use of an owner as it counts at a time.
+func (u *Usage) computingAt(us int64) Computing {
+	weeks := max(0, weekOf(us)-u.Week)
+	return Computing{u.CoreSeconds >> weeks, u.GpuSeconds >> weeks}
 }
 
-// countCoreTime adds the core time of an attempt to that of the job's owner: of all cores, since the code started. A
-// lost attempt can continue and end again, so what was counted before is subtracted.
+// countCoreTime adds the core time of an attempt to that of the job's owner: of all cores and GPUs, since the code
+// started. A lost attempt can continue and end again, so what was counted before is subtracted.
 func (t *tx) countCoreTime(j *Job, a *Attempt) {
 	if a.RunningUs == 0 || j.Deleted {
 		return
 	}
-	added := longestRunUs(j, a, t.now)/1e6*CoresOf(t.spec(j.Id).Resources) - a.CoreSeconds
+	resources := t.spec(j.Id).Resources
+	added := longestRunUs(j, a, t.now)/1e6*CoresOf(resources) - a.CoreSeconds
 	if added <= 0 {
 		return
 	}
 	a.CoreSeconds += added
 	u := t.usage(j.Owner)
-	u.CoreSeconds, u.Week = u.coreSecondsAt(t.now)+added, weekOf(t.now)
+	before := u.computingAt(t.now)
+	u.CoreSeconds, u.GpuSeconds, u.Week = before.CoreSeconds+added, before.GPUSeconds, weekOf(t.now)
+	if levelOf(t.batch.meta) >= command.LevelThirdRelease {
+		u.GpuSeconds += added / CoresOf(resources) * gpusOf(resources)
+	}
 	t.saveUsage(j.Owner, u)
 }
 
@@ -48,26 +57,30 @@ func longestRunUs(j *Job, a *Attempt, untilUs int64) int64 {
 }
 
 // CoresOf returns the number of cores that a job reserves: at least one.
-func CoresOf(r *command.Resources) int64 {
+func CoresOf(r *command.Resources) int64 { return ofAllTasks(r, max(1, r.GetCores())) }
+
+func gpusOf(r *command.Resources) int64 { return ofAllTasks(r, max(0, r.GetGpus())) }
+
+func ofAllTasks(r *command.Resources, ofOne int32) int64 {
 	const greatest = 1 << 20 // more is an error of a definition
-	return min(greatest, max(1, int64(r.GetTasks()), int64(r.GetNodes()))*max(1, int64(r.GetCores())))
+	return min(greatest, max(1, int64(r.GetTasks()), int64(r.GetNodes()))*int64(ofOne))
 }
 
 // CoreSeconds returns the core time that an owner has used, halved at the end of each week.
 func (v *View) CoreSeconds(owner string) (int64, error) {
 	u, err := v.Usage(owner)
-	return u.coreSecondsAt(v.meta.LastTimeUs), err
+	return u.computingAt(v.meta.LastTimeUs).CoreSeconds, err
 }
 
-// AllCoreSeconds returns the core time of all owners who have used some.
-func (v *View) AllCoreSeconds() (map[string]int64, error) {
-	used := map[string]int64{}
+// AllComputing returns the use of all owners who have some.
+func (v *View) AllComputing() (map[string]Computing, error) {
+	used := map[string]Computing{}
 	err := v.forEach(newKey(tagUsage), nil, func(item *badger.Item) (bool, error) {
 		u := new(Usage)
 		if err := item.Value(func(data []byte) error { return proto.Unmarshal(data, u) }); err != nil {
 			return false, corruptRecord(item.Key(), err)
 		}
-		if n := u.coreSecondsAt(v.meta.LastTimeUs); n > 0 {
+		if n := u.computingAt(v.meta.LastTimeUs); n != (Computing{}) {
 			owner := string(item.Key()[1 : len(item.Key())-2]) // a text ends with 2 bytes
 			used[strings.ReplaceAll(owner, "\x00\xff", "\x00")] = n
 		}

@@ -13,7 +13,11 @@ import (
 func (w *testStore) checkCoreSeconds(want map[string]int64) {
 	w.t.Helper()
 	w.view(func(v *View) error {
-		got, err := v.AllCoreSeconds()
+		all, err := v.AllComputing()
+		got := map[string]int64{}
+		for owner, used := range all {
+			got[owner] = used.CoreSeconds
+		}
 		diff(w.t, want, got)
 		for owner, seconds := range want {
 			if one, err := v.CoreSeconds(owner); one != seconds || err != nil {
@@ -59,6 +63,28 @@ func TestCoreTime(t *testing.T) {
 	w.runFor(createJob(4), 10*time.Second)
 	w.ok(&command.FailAttempt{Job: jobID(4), Epoch: 1, Site: "obs", Class: "user"})
 	w.checkCoreSeconds(map[string]int64{"alice": 310, "": 12})
+}
+
+// TestGPUTime counts the GPUs of all tasks, for fair share and in the sums. Nodes before level 12 do neither.
+func TestGPUTime(t *testing.T) {
+	for level, want := range map[uint32]struct{ seconds, inSums int64 }{
+		command.LevelLongJobs: {0, 2}, command.LevelThirdRelease: {600, 6},
+	} {
+		w := newTestStore(t).setUp()
+		w.ok(&command.FeatureLevel{Level: level})
+		c := createJob(1)
+		c.Resources = &command.Resources{Tasks: 3, Cores: 4, Gpus: 2}
+		w.runFor(c, 100*time.Second)
+		w.ok(&command.FailAttempt{Job: c.Id, Epoch: 1, Site: "obs", Class: "user"})
+		w.view(func(v *View) error {
+			if a, err := v.Attempt(c.Id, 1); a.GetCounted().GetGpus() != want.inSums {
+				t.Errorf("level %d: counted %v, %v; want %d GPUs", level, a.GetCounted(), err, want.inSums)
+			}
+			all, err := v.AllComputing()
+			diff(t, map[string]Computing{"alice": {1200, want.seconds}}, all)
+			return err
+		})
+	}
 }
 
 // TestCoreTimeOfLostAttempt does not count the same time twice, and no silence of a site after the run limit.

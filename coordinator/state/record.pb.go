@@ -500,6 +500,7 @@ type Job struct {
 	FruitlessParts   int32                 `protobuf:"varint,403,opt,name=fruitless_parts,json=fruitlessParts,proto3" json:"fruitless_parts,omitempty"`         // in a row that left no new checkpoint
 	RaisedMemory     *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`                // for its next attempts; from level 11
 	EndedFromLevel12 bool                  `protobuf:"varint,520,opt,name=ended_from_level12,json=endedFromLevel12,proto3" json:"ended_from_level12,omitempty"` // its provenance says more; that of older jobs must not change
+	PartLogBytes     int64                 `protobuf:"varint,620,opt,name=part_log_bytes,json=partLogBytes,proto3" json:"part_log_bytes,omitempty"`             // of the logs of its parts, for the limit of its owner; from level 12
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -987,6 +988,13 @@ func (x *Job) GetEndedFromLevel12() bool {
 		return x.EndedFromLevel12
 	}
 	return false
+}
+
+func (x *Job) GetPartLogBytes() int64 {
+	if x != nil {
+		return x.PartLogBytes
+	}
+	return 0
 }
 
 // Former is what a job was in the system from which it was imported.
@@ -4377,6 +4385,7 @@ type Usage struct {
 	Bytes           int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                            // of inputs, results and definitions
 	DefinitionBytes int64                  `protobuf:"varint,5,opt,name=definition_bytes,json=definitionBytes,proto3" json:"definition_bytes,omitempty"` // the part of bytes for files of definitions
 	CoreSeconds     int64                  `protobuf:"varint,3,opt,name=core_seconds,json=coreSeconds,proto3" json:"core_seconds,omitempty"`             // cores times run time, halved at the end of each week
+	GpuSeconds      int64                  `protobuf:"varint,620,opt,name=gpu_seconds,json=gpuSeconds,proto3" json:"gpu_seconds,omitempty"`              // the same for GPUs; from level 12
 	Uploads         int64                  `protobuf:"varint,320,opt,name=uploads,proto3" json:"uploads,omitempty"`                                      // records of Upload
 	Week            int64                  `protobuf:"varint,4,opt,name=week,proto3" json:"week,omitempty"`                                              // in which core_seconds was changed last; see weekOf
 	unknownFields   protoimpl.UnknownFields
@@ -4444,6 +4453,13 @@ func (x *Usage) GetDefinitionBytes() int64 {
 func (x *Usage) GetCoreSeconds() int64 {
 	if x != nil {
 		return x.CoreSeconds
+	}
+	return 0
+}
+
+func (x *Usage) GetGpuSeconds() int64 {
+	if x != nil {
+		return x.GpuSeconds
 	}
 	return 0
 }
@@ -5353,7 +5369,7 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"O\n" +
 	"\x11RaftConfiguration\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12$\n" +
-	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xb6\x11\n" +
+	"\rconfiguration\x18\x02 \x01(\fR\rconfiguration\"\xdd\x11\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1e\n" +
@@ -5436,7 +5452,8 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x10stopped_parts_ms\x18\x92\x03 \x01(\x03R\x0estoppedPartsMs\x12(\n" +
 	"\x0ffruitless_parts\x18\x93\x03 \x01(\x05R\x0efruitlessParts\x12F\n" +
 	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12-\n" +
-	"\x12ended_from_level12\x18\x88\x04 \x01(\bR\x10endedFromLevel12J\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
+	"\x12ended_from_level12\x18\x88\x04 \x01(\bR\x10endedFromLevel12\x12%\n" +
+	"\x0epart_log_bytes\x18\xec\x04 \x01(\x03R\fpartLogBytesJ\x04\b\x1a\x10\x1bJ\x04\b\x1b\x10\x1c\"\x95\x01\n" +
 	"\x06Former\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\bbatch_id\x18\x02 \x01(\tR\abatchId\x12\x16\n" +
@@ -5781,13 +5798,15 @@ const file_coordinator_state_record_proto_rawDesc = "" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12 \n" +
 	"\vby_operator\x18\xd8\x04 \x01(\bR\n" +
 	"byOperator\x12&\n" +
-	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xc9\x01\n" +
+	"\x0eoperator_sites\x18\xd9\x04 \x03(\tR\roperatorSites\"\xeb\x01\n" +
 	"\x05Usage\x12\x12\n" +
 	"\x04jobs\x18\x01 \x01(\x03R\x04jobs\x12\x19\n" +
 	"\awaiting\x18\x96\x01 \x01(\x03R\awaiting\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12)\n" +
 	"\x10definition_bytes\x18\x05 \x01(\x03R\x0fdefinitionBytes\x12!\n" +
-	"\fcore_seconds\x18\x03 \x01(\x03R\vcoreSeconds\x12\x19\n" +
+	"\fcore_seconds\x18\x03 \x01(\x03R\vcoreSeconds\x12 \n" +
+	"\vgpu_seconds\x18\xec\x04 \x01(\x03R\n" +
+	"gpuSeconds\x12\x19\n" +
 	"\auploads\x18\xc0\x02 \x01(\x03R\auploads\x12\x12\n" +
 	"\x04week\x18\x04 \x01(\x03R\x04week\"\xd3\x01\n" +
 	"\n" +

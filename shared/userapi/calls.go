@@ -303,7 +303,17 @@ type LogChunk struct {
 // Log returns the part of a log that begins at offset. stream is "stdout" or "stderr". If there is nothing new, the
 // server waits up to wait before it answers, at most 50 s.
 func (c *Client) Log(ctx context.Context, job, stream string, offset int64, wait time.Duration) (*LogChunk, error) {
+	return c.AttemptLog(ctx, job, 0, stream, offset, wait)
+}
+
+// AttemptLog is Log for the attempt with an epoch; 0 means the newest one.
+func (c *Client) AttemptLog(
+	ctx context.Context, job string, attempt uint64, stream string, offset int64, wait time.Duration,
+) (*LogChunk, error) {
 	query := url.Values{"offset": {strconv.FormatInt(offset, 10)}}
+	if attempt > 0 {
+		query.Set("attempt", strconv.FormatUint(attempt, 10))
+	}
 	if s := int64(min(wait, maxWait) / time.Second); s > 0 {
 		query.Set("wait", strconv.FormatInt(s, 10))
 	}
@@ -321,6 +331,9 @@ func (c *Client) Log(ctx context.Context, job, stream string, offset int64, wait
 				return fmt.Errorf("the response of %s has no valid header %s", c.base, LogNextHeader)
 			}
 			epoch, _ := strconv.ParseUint(resp.Header.Get(LogEpochHeader), 10, 64) // 0 before the first attempt
+			if attempt > 0 && epoch != attempt {
+				return fmt.Errorf("%s gives only the log of the newest attempt; it needs an upgrade", c.base)
+			}
 			chunk = &LogChunk{
 				Epoch: epoch,
 				Data:  data, Offset: next - int64(len(data)), Next: next,

@@ -222,7 +222,8 @@ type Attempt struct {
 	// NodeMemoryBytes is the peak memory of all processes on the first node. It is missing if the site has not measured it.
 	NodeMemoryBytes int64 `json:"nodeMemoryBytes,omitempty"`
 
-	Logs []StoredLog `json:"logs,omitempty"` // when the attempt has ended
+	Logs  []StoredLog `json:"logs,omitempty"`  // when the attempt has ended
+	Notes []string    `json:"notes,omitempty"` // what the site left out, renamed, cut or ended in this attempt
 
 	// Part is the number of the part, from 1, in a job of which an attempt was stopped to be continued.
 	Part           int         `json:"part,omitempty"`

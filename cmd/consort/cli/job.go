@@ -173,8 +173,18 @@ func (a *App) printJob(j *userapi.Job) error {
 		a.printSection("Stages", []string{"NO", "WAITING", "STAGING", "BATCH QUEUE", "RUNNING", "UPLOAD"},
 			stageRows(j.Attempts)),
 		a.printSection(results, resultHeading, resultRows(j.Results)),
-		a.printNotes(j.Notes),
+		a.printNotes(append(earlierNotes(j.Attempts), j.Notes...)),
 	)
+}
+
+// earlierNotes returns the notes of all attempts but the newest, whose notes are those of the job.
+func earlierNotes(attempts []userapi.Attempt) (notes []string) {
+	for _, t := range attempts[:max(0, len(attempts)-1)] {
+		for _, note := range t.Notes {
+			notes = append(notes, fmt.Sprintf("attempt %d: %s", t.Epoch, note))
+		}
+	}
+	return notes
 }
 
 func (a *App) printNotes(notes []string) error {

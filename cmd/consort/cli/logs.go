@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,12 +15,15 @@ import (
 
 func (a *App) logsCommand() *cobra.Command {
 	var follow, stderr bool
+	var attempt uint64
 	cmd := command("logs ID", "Print what a job wrote",
 		`Print the standard output of a job, or its standard error with --stderr. With -f, continue until the job has ended.
+This is the log of the newest attempt. "consort job get" lists all attempts, such as the parts of a job with checkpoints.
 
 While a job runs, only the last MiB is available. On a terminal, control characters are printed as text.`,
 		`  consort job logs j01ke5nz
   consort job logs -f --stderr j01ke5nz
+  consort job logs --attempt 1 j01ke5nz
   consort job logs j01ke5nz > out.txt`,
 		argumentCount(1, 1), func(cmd *cobra.Command, args []string) (err error) {
 			c, err := a.client()
@@ -36,18 +40,21 @@ While a job runs, only the last MiB is available. On a terminal, control charact
 				stream = "stderr"
 			}
 			out, closeOut := a.rawOutput()
-			if err := a.copyLog(cmd.Context(), c, job.ID, stream, follow, out); err != nil {
+			if err := a.copyLog(cmd.Context(), c, job.ID, attempt, stream, follow, out); err != nil {
 				return err
 			}
 			return closeOut()
 		})
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "continue until the job has ended")
 	cmd.Flags().BoolVar(&stderr, "stderr", false, "print standard error instead of standard output")
+	cmd.Flags().Uint64Var(&attempt, "attempt", 0, "print the log of the attempt with this `number`")
 	return cmd
 }
 
-// copyLog copies a log from its beginning. With follow, it continues until the log is complete.
-func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string, follow bool, out io.Writer) error {
+// copyLog copies a log from its beginning. With follow, it continues until the log is complete. Attempt 0 is the newest.
+func (a *App) copyLog(
+	ctx context.Context, c *userapi.Client, id string, attempt uint64, stream string, follow bool, out io.Writer,
+) error {
 	var (
 		offset int64
 		epoch  uint64 // the attempt whose log is being copied
@@ -60,7 +67,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 	idle := retry.Backoff{First: time.Second, Max: 5 * time.Second}
 	for {
 		asked := time.Now()
-		chunk, err := c.Log(ctx, id, stream, offset, wait)
+		chunk, err := c.AttemptLog(ctx, id, attempt, stream, offset, wait)
 		switch {
 		case err == nil:
 			lastAnswer = time.Now()
@@ -94,7 +101,7 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 		empty := len(chunk.Data) == 0
 		if empty && (chunk.Complete || !follow) {
 			if follow && offset > siteapi.MaxLog/2 {
-				a.warnOfCutLog(ctx, c, id, stream)
+				a.warnOfCutLog(ctx, c, id, epoch, stream)
 			}
 			return nil
 		}
@@ -109,12 +116,16 @@ func (a *App) copyLog(ctx context.Context, c *userapi.Client, id, stream string,
 }
 
 // warnOfCutLog is for a log that was followed: the stored log has other offsets after its cut than the growing one.
-func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id, stream string) {
+func (a *App) warnOfCutLog(ctx context.Context, c *userapi.Client, id string, epoch uint64, stream string) {
 	job, err := c.Job(ctx, id)
-	if err != nil || len(job.Attempts) == 0 {
+	if err != nil {
 		return
 	}
-	for _, l := range job.Attempts[len(job.Attempts)-1].Logs {
+	i := slices.IndexFunc(job.Attempts, func(t userapi.Attempt) bool { return t.Epoch == epoch })
+	if i < 0 {
+		return
+	}
+	for _, l := range job.Attempts[i].Logs {
 		if l.Name == stream && l.FullSize > l.Size {
 			a.notify("(this log of %s was cut, so lines may be missing above; without -f you get its start and its end)",
 				bytesText(l.FullSize))

@@ -135,7 +135,7 @@ func (s Crates) fileOpener(
 ) func(result, path string) (io.ReadCloser, error) {
 	return func(result, path string) (io.ReadCloser, error) {
 		if result == "stdout" || result == "stderr" {
-			f, kept, err := s.Jobs.StoredLog(ctx, p, job.Job.Definition, job.Id, result)
+			f, kept, err := s.Jobs.StoredLog(ctx, p, job.Job.Definition, job.Id, jobs.NewestAttempt, result)
 			if err != nil || f != nil {
 				return f, err
 			}

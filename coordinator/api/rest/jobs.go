@@ -28,7 +28,8 @@ func (h *Handlers) jobRoutes() []*route.Route {
 			With(byWait, byVersion).Gives(userapi.Job{}),
 		route.New("GET /jobs/:id/why", "explainJob", h.getWhy, "Read what a job waits for").Gives(userapi.Why{}),
 		route.New("GET /jobs/:id/logs/:stream", "getLog", h.getLog, "Read a part of a log, also while the job runs").
-			With(route.Integer("offset", "first byte"), route.Integer("wait", "seconds to wait for more text")).
+			With(route.Integer("offset", "first byte"), route.Integer("wait", "seconds to wait for more text"),
+				route.Integer("attempt", "its epoch; default: the newest attempt")).
 			Answer(route.Answer{Status: http.StatusOK, Types: []string{fiber.MIMETextPlain}, Headers: []route.Parameter{
 				route.Integer(userapi.LogNextHeader, "offset for the next request"),
 				route.Flag(userapi.LogCompleteHeader, "this is the end of the log"),
@@ -157,8 +158,12 @@ func (h *Handlers) getLog(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
+	attempt, err := request.Attempt(c)
+	if err != nil {
+		return err
+	}
 
-	w, err := h.Jobs.ReadLog(request.Context(c), request.Principal(c), "", id, stream, offset,
+	w, err := h.Jobs.ReadLog(request.Context(c), request.Principal(c), "", id, attempt, stream, offset,
 		time.Duration(min(wait, 3600))*time.Second)
 	if errors.Is(err, command.ErrInvalid) {
 		return err

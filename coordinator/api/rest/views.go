@@ -54,6 +54,7 @@ func jobView(c *fiber.Ctx, j *jobs.Job, attempts []*state.Attempt) userapi.Job {
 	for i, a := range attempts {
 		view.Attempts = append(view.Attempts, attemptView(a, stages[i]))
 		view.Attempts[i].MemoryBytes = j.Spec.ResourcesWith(a.RaisedMemory).GetMemoryBytes()
+		view.Attempts[i].Notes = j.NotesOf(a)
 	}
 	return view
 }

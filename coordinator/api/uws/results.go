@@ -233,11 +233,17 @@ func (h *Handlers) sendLog(c *fiber.Ctx, name string) error {
 	if err != nil {
 		return err
 	}
-	f, data, err := h.Jobs.StoredLog(request.Context(c), t.Principal, t.list, t.id, name)
+	attempt, err := request.Attempt(c)
 	if err != nil {
 		return err
 	}
-	h.linkProvenance(c, prov.ResultID(t.id, name))
+	f, data, err := h.Jobs.StoredLog(request.Context(c), t.Principal, t.list, t.id, attempt, name)
+	if err != nil {
+		return err
+	}
+	if attempt == jobs.NewestAttempt {
+		h.linkProvenance(c, prov.ResultID(t.id, name))
+	}
 	if f == nil {
 		c.Set(fiber.HeaderContentType, uws.PlainTextType)
 		return c.Send(data)

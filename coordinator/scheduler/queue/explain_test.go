@@ -26,8 +26,8 @@ func TestTurn(t *testing.T) {
 	put("bob", "b", 0, false)
 	put("carol", "c", 0, false)
 	put("carol", "c-first", 0, true)
-	q.SetUse("alice", 1000)
-	q.SetUse("bob", 10)
+	q.SetUse("alice", 1000, 0)
+	q.SetUse("bob", 10, 0)
 
 	for job, want := range map[string]Turn{
 		"a01":     {Before: 0, Group: "radio", Groups: 1, Owners: 1},

@@ -9,10 +9,16 @@ import (
 // HalfLife is the time after which past use counts half.
 const HalfLife = 7 * 24 * time.Hour
 
+// CoresPerGPU is as how many cores a GPU counts.
+const CoresPerGPU = 16
+
+// weight returns as how many cores some cores and GPUs count; or the same for their seconds.
+func weight[N int | int64](cores, gpus N) float64 { return float64(cores) + CoresPerGPU*float64(gpus) }
+
 // expected is what a run that has just begun counts for: otherwise all leases of a moment would go to one owner.
 const expected = float64(time.Hour / time.Second)
 
-// use is what an owner or a group has had and has of the sites.
+// use is what an owner or a group has had and has of the sites. Its cores include the weight of GPUs.
 type use struct {
 	share   float64
 	past    float64 // core-seconds of ended runs, halved every week
@@ -120,10 +126,10 @@ func (q *Queue) move(o *owner, g *group) {
 	}
 }
 
-// SetUse sets how many core-seconds the ended runs of an owner count.
-func (q *Queue) SetUse(ownerName string, coreSeconds int64) {
+// SetUse sets how many seconds of cores and GPUs the ended runs of an owner count.
+func (q *Queue) SetUse(ownerName string, coreSeconds, gpuSeconds int64) {
 	o := q.owner(ownerName)
-	change := float64(coreSeconds) - o.past
+	change := weight(coreSeconds, gpuSeconds) - o.past
 	o.past += change
 	o.group.past += change
 }

@@ -113,7 +113,7 @@ func TestRoomOfReturned(t *testing.T) {
 	leases := w.Match("paris", 9, w.now)
 	w.want("the large job", ids(leases), "large")
 	w.Return(leases[0])
-	w.SetUse("y:bob", 1e9)
+	w.SetUse("y:bob", 1e9, 0)
 	w.want("again", w.offer("paris", 8), "large")
 }
 

@@ -19,7 +19,7 @@ func TestUseOfSilentSite(t *testing.T) {
 			w.end("run")
 		}
 
-		w.SetUse("y:bob", int64(10*hour))
+		w.SetUse("y:bob", int64(10*hour), 0)
 		w.put("next", "z:cat", ask{}, first)
 		w.want("next", w.offer("paris", 1), "next") // the one after it is chosen by past use
 		w.put("b", "y:bob", ask{})

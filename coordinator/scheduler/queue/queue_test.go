@@ -122,18 +122,18 @@ func TestOrder(t *testing.T) {
 			w.put("d", "x:ada", ask{code: "other"}, priority(2))
 		}, "d b a c"},
 		"use of the owner before the priority": {func(w *world) {
-			w.SetUse("x:ada", 1e6)
+			w.SetUse("x:ada", 1e6, 0)
 			w.put("a", "x:ada", ask{}, priority(9))
 			w.put("b", "x:bob", ask{})
 		}, "b a"},
 		"use of the group before that of the owner": {func(w *world) {
-			w.SetUse("x:ada", 1e6)
-			w.SetUse("y:cat", 1e5)
+			w.SetUse("x:ada", 1e6, 0)
+			w.SetUse("y:cat", 1e5, 0)
 			w.put("a", "x:bob", ask{})
 			w.put("b", "y:cat", ask{})
 		}, "b a"},
 		"an operator before all": {func(w *world) {
-			w.SetUse("x:ada", 1e6)
+			w.SetUse("x:ada", 1e6, 0)
 			w.put("a", "y:bob", ask{}, priority(9))
 			w.put("b", "x:ada", ask{}, first)
 			w.put("c", "y:cat", ask{}, first, priority(9)) // the priority is only for the owner's own jobs
@@ -152,7 +152,7 @@ func TestOrder(t *testing.T) {
 func TestShares(t *testing.T) {
 	for used, want := range map[int64][2]int{0: {75, 25}, 1e9: {50, 50}} {
 		w := newWorld(t)
-		w.SetUse("x*3:ada", used)
+		w.SetUse("x*3:ada", used, 0)
 		for i := range 200 {
 			id := string(rune('A'+i/20)) + string(rune('a'+i%20))
 			w.put("3"+id, "x*3:ada", ask{})
@@ -163,6 +163,28 @@ func TestShares(t *testing.T) {
 		if n := [2]int{strings.Count(got, "3"), strings.Count(got, "1")}; max(n[0]-want[0], want[0]-n[0]) > 2 {
 			t.Errorf("used %d: the groups got %d jobs, want %d", used, n, want)
 		}
+	}
+}
+
+// TestGPUsCount: an hour with a GPU counts more than an hour with 8 cores, while it runs, after it, and at a new leader.
+func TestGPUsCount(t *testing.T) {
+	for _, when := range []string{"running", "ended", "loaded"} {
+		w := newWorld(t)
+		w.addSite("paris", 8)
+		for owner, room := range map[string]siteapi.Capacity{"x:ada": {Cores: 1, GPUs: 1}, "y:bob": {Cores: 8}} {
+			if when == "loaded" {
+				w.SetUse(owner, int64(room.Cores)*3600, int64(room.GPUs)*3600)
+				continue
+			}
+			w.SetRun(queue.Run{Job: owner, Owner: owner, Site: "paris", Room: room, Leased: w.now.Add(-time.Hour)})
+			w.StartRun(owner, w.now.Add(-time.Hour))
+			if when == "ended" {
+				w.EndRun(owner, w.now)
+			}
+		}
+		w.put("a", "x:ada", ask{})
+		w.put("b", "y:bob", ask{})
+		w.want(when, w.offer("paris", 1), "b")
 	}
 }
 
@@ -186,8 +208,8 @@ func TestHalving(t *testing.T) {
 		w.EndRun("old", w.now) // 80 core-hours
 
 		w.now = w.now.Add(c.wait)
-		w.Match("paris", 0, w.now)                         // from now on, the week counts
-		w.SetUse("y:bob", 15*int64(time.Hour/time.Second)) // less than 80/4, more than 80/8
+		w.Match("paris", 0, w.now)                            // from now on, the week counts
+		w.SetUse("y:bob", 15*int64(time.Hour/time.Second), 0) // less than 80/4, more than 80/8
 		w.put("next", "z:cat", ask{}, first)
 		w.want(name, w.offer("paris", 1), "next") // the one after it is chosen by past use
 		w.put("a", "x:ada", ask{})
@@ -256,8 +278,8 @@ func TestBlock(t *testing.T) {
 func TestRegroup(t *testing.T) {
 	groups := map[string]string{"ada": "x", "bob": "x", "cat": "y"}
 	w := &world{t, queue.New(func(owner string) (string, int) { return groups[owner], 1 }), start}
-	w.SetUse("ada", 1e6)
-	w.SetUse("cat", 1e5)
+	w.SetUse("ada", 1e6, 0)
+	w.SetUse("cat", 1e5, 0)
 	for _, owner := range []string{"ada", "bob", "cat"} {
 		w.put(owner+"1", owner, ask{})
 	}
@@ -307,7 +329,7 @@ func TestPlace(t *testing.T) {
 		t.Errorf("%v", sites)
 	}
 
-	w.SetUse("x:ada", 1e6)
+	w.SetUse("x:ada", 1e6, 0)
 	var fresh []string
 	for _, id := range []string{"a", "b", "c", "d"} {
 		w.put(id, "x:ada", ask{})

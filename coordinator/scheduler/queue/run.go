@@ -100,7 +100,7 @@ func (q *Queue) EndRun(job string, now time.Time) {
 	if r.started == 0 {
 		return
 	}
-	used := use{past: max(0, float64(r.room.Cores)*r.atMost(seconds(now)-r.started))}
+	used := use{past: max(0, weight(r.room.Cores, r.room.GPUs)*r.atMost(seconds(now)-r.started))}
 	r.owner.use.add(used, 1)
 	r.owner.group.use.add(used, 1)
 }
@@ -119,7 +119,7 @@ func (q *Queue) dropRun(job string) *run {
 
 // count adds a run to what its owner has now, or subtracts it.
 func (r *run) count(sign float64) {
-	cores := float64(r.room.Cores)
+	cores := weight(r.room.Cores, r.room.GPUs)
 	now := use{cores: cores, growing: cores, since: cores * r.leased}
 	if r.full {
 		now = use{cores: cores, since: -cores * (float64(r.limit) + expected)}

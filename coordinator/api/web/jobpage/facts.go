@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"consort/coordinator/api/page"
+	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/uws"
 )
@@ -90,7 +91,7 @@ func (v *jobView) facts(ctx context.Context, d *jobData) (*jobFacts, error) {
 	}
 	for _, l := range d.Logs() {
 		if (l.Name == "stdout" || l.Name == "stderr") && d.phase() != uws.Archived {
-			f.Logs = append(f.Logs, logFact{l.Name, logAddress(l.Name, "", 0), page.Bytes(l.Size)})
+			f.Logs = append(f.Logs, logFact{l.Name, logAddress(jobs.NewestAttempt, l.Name, 0) + logHead, page.Bytes(l.Size)})
 		}
 	}
 	if d.Definition.RaisesMemory(d.Spec.MoreMemory) {

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/auth"
 	"consort/coordinator/content"
+	"consort/coordinator/jobs"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/state"
 	"consort/shared/definition"
@@ -244,10 +245,10 @@ const noticeLines = 12
 
 // addLastLines adds the end of stderr, unless the page shows that log anyway.
 func (v *jobView) addLastLines(ctx context.Context, d *jobData, n *notice, log *logView) error {
-	if log.Shown && log.Stream == "stderr" {
+	if log.Shown && log.Stream == "stderr" && log.Attempt == jobs.NewestAttempt {
 		return nil
 	}
-	text, err := v.Jobs.OpenLog(ctx, v.user, d.Id, "stderr")
+	text, err := v.Jobs.OpenLog(ctx, v.user, d.Id, jobs.NewestAttempt, "stderr")
 	if content.IsUnreadable(err) || err == nil && text == nil {
 		return nil
 	}

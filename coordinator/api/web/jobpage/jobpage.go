@@ -27,6 +27,8 @@ type jobOptions struct {
 	Find string // text to find in the log
 	Line int64  // first line of the log to show; 0: the last lines
 	Show string // result that is shown at length
+
+	Attempt uint64 // whose log is shown, or jobs.NewestAttempt
 }
 
 // jobView makes the page of a job for one user. It does not depend on the request.
@@ -98,6 +100,9 @@ func (h *Handlers) newJobView(c *fiber.Ctx) (*jobView, error) {
 		if _, err := fmt.Sscan(line, &v.options.Line); err != nil || v.options.Line < 1 {
 			return nil, httperror.BadRequest("line must be the number of a line, from 1")
 		}
+	}
+	if v.options.Attempt, err = request.Attempt(c); err != nil {
+		return nil, err
 	}
 	if log := v.options.Log; log != "" && log != "stderr" && log != "stdout" {
 		return nil, httperror.NotFound("there is no such log; the logs are stderr and stdout")

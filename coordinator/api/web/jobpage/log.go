@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"time"
 
 	"consort/coordinator/api/page"
@@ -15,11 +16,13 @@ import (
 
 // logView is a part of stdout or stderr.
 type logView struct {
-	Shown  bool // false: the page has no log
-	Stream string
-	Tabs   []logTab
-	Lines  []logLine
-	Status string // which lines these are
+	Shown   bool   // false: the page has no log
+	Attempt uint64 // or jobs.NewestAttempt
+	Number  int    // of that attempt in the time line; 0 for jobs.NewestAttempt
+	Stream  string
+	Tabs    []logTab
+	Lines   []logLine
+	Status  string // which lines these are
 
 	Earlier, Later, Last string // addresses; "" if there is nothing
 	Find                 string
@@ -37,13 +40,13 @@ type logTab struct {
 // name it is stderr if the code has written to it.
 func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 	o := v.options
-	isRequested := o.Log != "" || o.Find != "" || o.Line > 0
+	isRequested := o.Log != "" || o.Find != "" || o.Line > 0 || o.Attempt != jobs.NewestAttempt
 	isRunning := !d.ended() && d.Attempt.GetRunningUs() > 0
 	if d.Attempt == nil && !d.RanElsewhere() || d.phase() == uws.Archived || !isRequested && !isRunning {
 		return new(logView), nil
 	}
 
-	l := &logView{Shown: true, Stream: o.Log, Find: o.Find}
+	l := &logView{Shown: true, Attempt: o.Attempt, Stream: o.Log, Find: o.Find}
 	text, err := v.openLog(ctx, l)
 	if content.IsUnreadable(err) {
 		l.Status = "This log is damaged or missing on the server."
@@ -53,16 +56,23 @@ func (v *jobView) log(ctx context.Context, d *jobData) (*logView, error) {
 		return nil, err
 	}
 	defer text.Close()
+	logs := d.Logs()
+	l.DownloadURL = v.path("rest", d.Job.Job.Definition, d.Id, l.Stream)
+	for _, a := range d.attempts {
+		if a.Epoch == l.Attempt {
+			logs, l.Number = a.GetFacts().GetLogs(), slices.Index(d.attempts, a)+1
+			l.DownloadURL += fmt.Sprint("?attempt=", a.Epoch)
+		}
+	}
 	for _, name := range []string{"stderr", "stdout"} {
-		tab := logTab{Name: name, URL: logAddress(name, "", 0), Current: name == l.Stream}
-		for _, stored := range d.Logs() {
+		tab := logTab{Name: name, URL: logAddress(l.Attempt, name, 0) + logHead, Current: name == l.Stream}
+		for _, stored := range logs {
 			if stored.Name == name {
 				tab.Size = page.Bytes(stored.Size)
 			}
 		}
 		l.Tabs = append(l.Tabs, tab)
 	}
-	l.DownloadURL = v.path("rest", d.Job.Job.Definition, d.Id, l.Stream)
 	if err := l.read(ctx, text, o); err != nil {
 		return nil, err
 	}
@@ -81,11 +91,11 @@ func (v *jobView) openLog(ctx context.Context, l *logView) (*jobs.LogText, error
 	if !isChosen {
 		l.Stream = "stderr"
 	}
-	text, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Stream)
+	text, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, l.Stream)
 	if err != nil || isChosen || text.Size > 0 {
 		return text, err
 	}
-	other, err := v.Jobs.OpenLog(ctx, v.user, v.id, "stdout")
+	other, err := v.Jobs.OpenLog(ctx, v.user, v.id, l.Attempt, "stdout")
 	if err != nil || other.Size == 0 {
 		return text, err
 	}
@@ -93,16 +103,22 @@ func (v *jobView) openLog(ctx context.Context, l *logView) (*jobs.LogText, error
 	return other, text.Close()
 }
 
-// logAddress returns the address of a part of a log, relative to the page.
-func logAddress(name, find string, line int64) string {
-	q := url.Values{"log": {name}}
-	if find != "" {
-		q.Set("find", find)
+// logHead is the fragment of the log's heading.
+const logHead = "#log-head"
+
+// logAddress returns the address of a part of a log, relative to the page. Without a name, the page chooses the log.
+func logAddress(attempt uint64, name string, line int64) string {
+	q := url.Values{}
+	if name != "" {
+		q.Set("log", name)
+	}
+	if attempt != jobs.NewestAttempt {
+		q.Set("attempt", fmt.Sprint(attempt))
 	}
 	if line > 0 {
 		q.Set("line", fmt.Sprint(line))
 	}
-	return "?" + q.Encode() + "#log-head"
+	return "?" + q.Encode()
 }
 
 // read reads the lines that the address asks for, and describes them.
@@ -113,7 +129,7 @@ func (l *logView) read(ctx context.Context, text *jobs.LogText, o jobOptions) (e
 		return l.search(ctx, text, first)
 	case o.Line > 0:
 		l.Lines, last, err = linesFrom(text, first, o.Line, logWindow)
-		l.Last = logAddress(l.Stream, "", 0)
+		l.Last = logAddress(l.Attempt, l.Stream, 0) + logHead
 	default:
 		l.Lines, last, err = lastLines(text, first, logWindow)
 	}
@@ -139,10 +155,10 @@ func (l *logView) read(ctx context.Context, text *jobs.LogText, o jobOptions) (e
 		l.Status = fmt.Sprintf("Lines %s to %s of %s.", page.Number(from), page.Number(to), page.Number(last))
 	}
 	if from > first {
-		l.Earlier = logAddress(l.Stream, "", max(first, from-logWindow))
+		l.Earlier = logAddress(l.Attempt, l.Stream, max(first, from-logWindow)) + logHead
 	}
 	if to < last {
-		l.Later = logAddress(l.Stream, "", to+1)
+		l.Later = logAddress(l.Attempt, l.Stream, to+1) + logHead
 	}
 	return nil
 }
@@ -162,10 +178,10 @@ func (l *logView) search(ctx context.Context, text io.Reader, first int64) error
 	for i := range lines {
 		if lines[i].Match {
 			from := max(1, lines[i].Number-10)
-			lines[i].URL = fmt.Sprintf("?log=%s&line=%d#L%d", l.Stream, from, lines[i].Number)
+			lines[i].URL = fmt.Sprintf("%s&line=%d#L%d", logAddress(l.Attempt, l.Stream, 0), from, lines[i].Number)
 		}
 	}
-	l.Lines, l.Last = lines, logAddress(l.Stream, "", 0)
+	l.Lines, l.Last = lines, logAddress(l.Attempt, l.Stream, 0)+logHead
 	switch {
 	case more:
 		l.Status = fmt.Sprintf("The first %d lines with “%s”.", matches, l.Find)

@@ -37,6 +37,7 @@ type attemptBar struct {
 	Stages      []stageBar
 	Limit       *stageBar // the time that is left, if it is drawn
 	Details     []fact
+	LogURL      string // "" for the newest attempt, and if there is no log
 }
 
 // stageBar is a stage, with its place in per cent of the time axis.
@@ -200,6 +201,15 @@ func (d *jobData) bar(i int, stages []state.Stage, now time.Time, axis timeAxis)
 	inNotice := d.phase().Final() && i == len(d.attempts)-1
 	if a.Message != "" && !inNotice {
 		b.Details = append(b.Details, fact{Name: "Reason", Value: page.PlainError(a.Message)})
+	}
+	if a.Epoch == d.Epoch { // its notes and logs are those of the job
+		return b
+	}
+	for _, note := range d.NotesOf(a) {
+		b.Details = append(b.Details, fact{Name: "Note", Value: note})
+	}
+	if len(a.GetFacts().GetLogs()) > 0 && d.phase() != uws.Archived {
+		b.LogURL = logAddress(a.Epoch, "", 0) + logHead
 	}
 	return b
 }
