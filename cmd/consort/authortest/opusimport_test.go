@@ -366,6 +366,16 @@ func TestOpusImportEndsWhatOpusHasEnded(t *testing.T) {
 	w.wantStatus(http.StatusUnauthorized, opustest.Ben, "/jdl")
 }
 
+// TestOnlyOperatorsSetRulesAhead: an author could otherwise let themselves into the future code of somebody else.
+func TestOnlyOperatorsSetRulesAhead(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	rule := strings.NewReader(`{"kind": "definition", "name": "coming", "users": ["alice"], "ahead": true}`)
+	w.Want(http.StatusForbidden, w.Do(coordtest.Request{
+		Method: http.MethodPut, Path: "/api/v1/access", Token: coordtest.Alice, Type: "application/json", Body: rule,
+	}))
+}
+
 func TestOpusReportQuotesNames(t *testing.T) {
 	w := newOpusWorld(t, "")
 	w.change(func(in *opustest.Installation) {
