@@ -68,7 +68,7 @@ func (s *Service) retry(
 		return change, s.describe(ctx, p, record.Id, change)
 	}
 
-	if err := counted.Take(old.Len() * rowMemory); err != nil {
+	if err := counted.Take(old.Len() * oldRowMemory); err != nil {
 		return nil, err
 	}
 	next, shared, bytes := *old.plan, sharedChanges{}, 0

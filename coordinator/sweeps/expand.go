@@ -113,7 +113,9 @@ func (e *expansion) combine(p *plan) error {
 	for _, a := range e.axes {
 		for _, c := range a.choices {
 			bytes += c.cells.size() * (total / len(a.choices))
-			copied += len(c.cells) * (total / len(a.choices))
+			if len(a.choices) < total { // else the row takes the place of the choice
+				copied += len(c.cells) * (total / len(a.choices))
+			}
 		}
 	}
 	switch {
@@ -121,8 +123,6 @@ func (e *expansion) combine(p *plan) error {
 		return errTooManyCells(total, len(p.Columns))
 	case bytes > maxValueBytes:
 		return errValuesTooLarge
-	case len(e.axes) == 1: // the rows share the cells of the choices
-		copied = 0
 	}
 	if !e.take(total*rowMemory + copied) {
 		return e.stopped
@@ -137,7 +137,9 @@ func (e *expansion) combine(p *plan) error {
 			step /= len(a.choices)
 			chosen := i / step % len(a.choices)
 			tags[n], parts[n] = a.tag(chosen), string(a.choices[chosen].cells)
-			e.places[i] += a.choices[chosen].place
+			if e.places[i] += a.choices[chosen].place; len(a.choices) == total {
+				a.choices[chosen].cells = ""
+			}
 		}
 		p.Rows[i].Cells = cells(strings.Join(parts, ""))
 		name := rowName(tags)

@@ -42,7 +42,7 @@ func (m *merger) merge(mayReplace bool) error {
 	m.next, next.Rows = &next, make([]planRow, 0, len(m.asked.Rows))
 	asked := make(map[string]int, len(m.asked.Rows))
 	if m.old != nil {
-		if err := m.meter.Take(m.old.Len() * rowMemory); err != nil {
+		if err := m.meter.Take(m.old.Len() * oldRowMemory); err != nil {
 			return err
 		}
 		if err := m.alignColumns(); err != nil {

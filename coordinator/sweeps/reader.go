@@ -63,8 +63,9 @@ func (r *reader) stop(why error) { r.stopped = cmp.Or(r.stopped, why) }
 
 // Estimates of memory in bytes, without texts.
 const (
-	rowMemory  = 300 // of a row, in the plans and the indexes of a change
-	itemMemory = 600 // of a fixed value or a file, in all its forms
+	rowMemory    = 300 // of a row of a request, in the plans and the indexes of a change
+	oldRowMemory = 120 // of a row that the sweep has, in the next plan
+	itemMemory   = 600 // of a fixed value or a file, in all its forms
 )
 
 func (r *reader) err() error {

@@ -312,7 +312,10 @@ func (n *saving) command(id, owner string) (*command.SaveSweep, error) {
 }
 
 func (s *Service) describe(ctx context.Context, p auth.Principal, id string, change *userapi.SweepChange) error {
-	sheet, err := s.Open(ctx, p, id)
+	if _, err := s.Head(ctx, p, id); err != nil {
+		return err
+	}
+	sheet, err := s.sheet(id) // not Open: the change is made, so no limit may refuse its answer
 	if err != nil {
 		return err
 	}

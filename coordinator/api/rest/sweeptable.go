@@ -23,6 +23,10 @@ import (
 // maxZipFiles limits a ZIP file, whose directory is in memory until its end.
 const maxZipFiles = 200_000
 
+// heldMemory is the memory as which a sheet counts while it is downloaded, because the cache cannot free it then. Two of
+// the largest downloads fit at once.
+func heldMemory(sheet *sweeps.Sheet) int64 { return int64(min(sweeps.Memory(sheet.Record)/2, 48<<20)) }
+
 // openRows opens the sweep of a request, and selects its rows. It also returns a parameter that names a result.
 func (h *Handlers) openRows(c *fiber.Ctx, key string) (sheet *sweeps.Sheet, rows []int, result string, err error) {
 	if result, err = queryValue(c, key); err != nil {
@@ -85,7 +89,7 @@ func (h *Handlers) getSweepTable(c *fiber.Ctx) error {
 	if file.Codes, err = datalink.NewCatalogue(h.Definitions, request.Principal(c), request.Base(c)); err != nil {
 		return err
 	}
-	memory, err := response.ReserveMemory(c, response.StreamMemory+file.Memory())
+	memory, err := response.ReserveZipMemory(c, response.StreamMemory+file.Memory()+heldMemory(sheet))
 	if err != nil {
 		return err
 	}
@@ -131,7 +135,7 @@ func (h *Handlers) getSweepResults(c *fiber.Ctx) error {
 	if err := h.Jobs.Fetch(request.Context(c), unsent); err != nil {
 		return err
 	}
-	memory, err := response.ReserveZipMemory(c, response.ZipMemory(files))
+	memory, err := response.ReserveZipMemory(c, response.ZipMemory(files)+heldMemory(sheet))
 	if err != nil {
 		return err
 	}
