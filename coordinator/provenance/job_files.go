@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/state"
 	"consort/shared/ids"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/siteapi"
 )
@@ -84,10 +85,10 @@ func (s *Service) addResults(ctx context.Context, facts *prov.Job, j *jobs.Job, 
 			err := s.cfg.Jobs.Members(ctx, j, o, func(f *command.File) error {
 				if !f.IsFolder() {
 					result.Members = append(result.Members, prov.Member{
-						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: &f.Size, FormerID: f.FormerId,
+						Path: f.Path, MediaType: f.ContentType, SHA256: f.Sha256, Size: new(f.Size), FormerID: f.FormerId,
 					})
 				}
-				return nil
+				return meter.From(ctx).Take(textFactor * max(0, len(f.Path)-usualPath))
 			})
 			if err != nil && !errors.Is(err, command.ErrNotFound) {
 				return err

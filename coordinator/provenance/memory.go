@@ -11,6 +11,7 @@ const (
 	jobMemory      = 64 << 10 // bytes for a job
 	textFactor     = 4        // for each byte of the job in the state
 	fileMemory     = 3 << 10  // for each file of a collection
+	usualPath      = 100      // bytes of a path that fileMemory includes
 	internalFactor = 40       // for each byte of the provenance that the code wrote
 )
 

@@ -114,8 +114,7 @@ func (b *graphBuilder) estimateMemory() int64 {
 			internalBytes += written
 		}
 	}
-	// Twice, because the answer is a copy of a part of the full graph.
-	return 2 * (size + internalFactor*min(internalBytes, maxInternal))
+	return size + internalFactor*min(internalBytes, maxInternal)
 }
 
 // hasResults reports whether the answer has the results of a job. These include the provenance that its code wrote.

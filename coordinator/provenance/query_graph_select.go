@@ -2,6 +2,7 @@ package provenance
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"consort/shared/prov"
@@ -143,14 +144,17 @@ func (b *graphBuilder) selectWith(selected, related prov.QName) {
 // copySelected copies the selected elements, their relations and their bundles into the answer.
 func (b *graphBuilder) copySelected(answer *prov.Graph) error {
 	for st := range b.full.All() {
+		var err error
 		if st.Kind.IsElement() {
-			if !b.selected[st.ID] {
-				continue
+			if b.selected[st.ID] {
+				err = answer.Share(st)
 			}
-		} else if st = b.removeMissingRefs(answer, st); st == nil {
-			continue
+		} else if left := b.removeMissingRefs(answer, st); left != nil && slices.Equal(left.Refs, st.Refs) {
+			err = answer.Share(st)
+		} else if left != nil {
+			err = answer.Add(*left)
 		}
-		if err := answer.Add(*st); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -34,8 +34,8 @@ func canonicalBytes(st *Statement) []byte {
 	}
 	for _, a := range attrs {
 		text(a.Name.String())
-		text(a.Value.typ.String())
-		text(a.Value.lang)
+		text(a.Value.Type().String())
+		text(a.Value.Lang())
 		text(a.Value.text)
 	}
 	return out
@@ -45,8 +45,8 @@ func compareAttrs(a, b Attr) int {
 	return cmp.Or(
 		compareNames(a.Name, b.Name),
 		strings.Compare(a.Value.text, b.Value.text),
-		compareNames(a.Value.typ, b.Value.typ),
-		strings.Compare(a.Value.lang, b.Value.lang))
+		compareNames(a.Value.Type(), b.Value.Type()),
+		strings.Compare(a.Value.Lang(), b.Value.Lang()))
 }
 
 func compareNames(a, b QName) int {
@@ -70,8 +70,8 @@ func equalStatements(g, other *Graph) bool {
 	if g.Len() != other.Len() || len(g.bundles) != len(other.bundles) {
 		return false
 	}
-	for key, st := range g.index {
-		o := other.index[key]
+	for st := range g.All() {
+		o := other.find(st.Kind, statementKey(st))
 		if o == nil || !bytes.Equal(canonicalBytes(st), canonicalBytes(o)) {
 			return false
 		}
@@ -101,18 +101,20 @@ func (g *Graph) Canonical() *Graph {
 }
 
 func canonicalStatements(g *Graph) *Graph {
-	u := &Graph{index: make(map[string]*Statement, len(g.index))}
-	for key, st := range g.index {
+	u := &Graph{index: make(map[key]int32, len(g.index))}
+	for st := range g.All() {
 		n := *st
 		n.Refs = slices.Clone(st.Refs)
 		n.Attrs = slices.SortedFunc(slices.Values(st.Attrs), compareAttrs)
-		u.index[key] = &n
 		u.statements[n.Kind] = append(u.statements[n.Kind], &n)
 	}
 	for k := range u.statements {
 		slices.SortFunc(u.statements[k], func(a, b *Statement) int {
 			return cmp.Or(compareNames(a.ID, b.ID), bytes.Compare(canonicalBytes(a), canonicalBytes(b)))
 		})
+		for place, st := range u.statements[k] {
+			u.index[statementKey(st)] = int32(place)
+		}
 	}
 	return u
 }

@@ -150,7 +150,7 @@ func genStatement(forSchema bool) *rapid.Generator[Statement] {
 		names := []QName{nameType, nameLabel, nameSHA256, nameName, {"ex", "a.b"}, {"xsd", "z"}}
 		for range rapid.IntRange(0, 6).Draw(t, "attributes") {
 			a := Attr{rapid.SampledFrom(names).Draw(t, "attribute"), genValue(!forSchema).Draw(t, "value")}
-			if a.Name == nameLabel && a.Value.typ != typeLangString { // a label is a string, see placedName
+			if a.Name == nameLabel && a.Value.Type() != typeLangString { // a label is a string, see placedName
 				a.Value = String(a.Value.text)
 			}
 			st.Attrs = append(st.Attrs, a)

@@ -1,6 +1,7 @@
 package prov
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"iter"
 	"slices"
@@ -50,8 +51,8 @@ func (st *Statement) times() [2]time.Time { return [2]time.Time{st.Time, st.End}
 // with New. It is not safe for concurrent changes.
 type Graph struct {
 	namespaces []Namespace
-	statements [lastKind + 1][]*Statement
-	index      map[string]*Statement // by statementKey
+	statements [lastKind + 1][]*Statement // they never change, so graphs can share them
+	index      map[key]int32              // places among the statements of their kind
 	bundles    []bundle
 	parent     *Graph // of a bundle's graph
 }
@@ -64,7 +65,7 @@ type bundle struct {
 // New makes an empty graph. It always declares the prefixes prov, xsd and voprov. It returns ErrName if a prefix gets
 // two IRIs, or the namespace of PROV another prefix than prov.
 func New(namespaces ...Namespace) (*Graph, error) {
-	g := &Graph{index: map[string]*Statement{}}
+	g := &Graph{index: map[key]int32{}}
 	for _, ns := range append([]Namespace{{"prov", IRIProv}, {"xsd", IRIXSD}, {"voprov", IRIVOProv}}, namespaces...) {
 		if err := g.declare(ns); err != nil {
 			return nil, err
@@ -139,16 +140,30 @@ func (g *Graph) Add(st Statement) error {
 	if err != nil {
 		return fmt.Errorf("adding %v(%s): %w", st.Kind, st.ID, err)
 	}
+	return g.insert(n)
+}
 
-	key := statementKey(n)
-	if old := g.index[key]; old != nil {
-		if err := mergeStatements(old, n); err != nil {
-			return fmt.Errorf("adding %v(%s): %w", st.Kind, st.ID, err)
-		}
+// Share is Add for a statement that another graph has returned. It needs no memory for a copy.
+func (g *Graph) Share(st *Statement) error {
+	if _, err := g.normalize(*st); err != nil { // g may lack a prefix
+		return fmt.Errorf("adding %v(%s): %w", st.Kind, st.ID, err)
+	}
+	return g.insert(st)
+}
+
+func (g *Graph) insert(n *Statement) error {
+	k, list := statementKey(n), g.statements[n.Kind]
+	place, isKnown := g.index[k]
+	if !isKnown {
+		g.index[k], g.statements[n.Kind] = int32(len(list)), append(list, n)
 		return nil
 	}
-	g.statements[n.Kind] = append(g.statements[n.Kind], n)
-	g.index[key] = n
+	merged := *list[place]
+	merged.Refs, merged.Attrs = slices.Clone(merged.Refs), slices.Clone(merged.Attrs)
+	if err := mergeStatements(&merged, n); err != nil {
+		return fmt.Errorf("adding %v(%s): %w", n.Kind, n.ID, err)
+	}
+	list[place] = &merged
 	return nil
 }
 
@@ -316,22 +331,39 @@ func mergeStatements(old, n *Statement) error {
 	return nil
 }
 
+// key is the beginning of a SHA-256, because the text that identifies a statement needs as much memory as its ids.
+type key [16]byte
+
+func keyOf(text []byte) key {
+	sum := sha256.Sum256(text)
+	return key(sum[:])
+}
+
 // statementKey identifies a statement in its graph: by kind and id or, if it has no id, by its whole content.
-func statementKey(st *Statement) string {
+func statementKey(st *Statement) key {
 	if st.ID.IsZero() {
-		return string(canonicalBytes(st))
+		return keyOf(canonicalBytes(st))
 	}
 	return identityKey(st.Kind, st.ID)
 }
 
-func identityKey(k Kind, id QName) string {
-	return string([]byte{byte(k)}) + id.Prefix + ":" + id.Local
+func identityKey(k Kind, id QName) key {
+	text := append(make([]byte, 0, 128), byte(k))
+	return keyOf(append(append(append(text, id.Prefix...), ':'), id.Local...))
+}
+
+// find returns the statement of a kind with a key, or nil.
+func (g *Graph) find(kind Kind, k key) *Statement {
+	if place, isKnown := g.index[k]; isKnown {
+		return g.statements[kind][place]
+	}
+	return nil
 }
 
 // Get finds a statement by kind and id. The caller must not change it.
 func (g *Graph) Get(k Kind, id QName) (*Statement, bool) {
-	st, ok := g.index[identityKey(k, id)]
-	return st, ok
+	st := g.find(k, identityKey(k, id))
+	return st, st != nil
 }
 
 // Statements iterates over the statements of one kind in the order in which they were added. The caller must not
@@ -380,7 +412,7 @@ func (g *Graph) Bundle(id QName) (*Graph, error) {
 			return b.graph, nil
 		}
 	}
-	inner := &Graph{index: map[string]*Statement{}, parent: g}
+	inner := &Graph{index: map[key]int32{}, parent: g}
 	g.bundles = append(g.bundles, bundle{id, inner})
 	return inner, nil
 }
@@ -406,7 +438,7 @@ func (g *Graph) Merge(other *Graph) error {
 	}
 
 	for st := range other.All() {
-		if err := g.Add(*st); err != nil {
+		if err := g.Share(st); err != nil {
 			return err
 		}
 	}

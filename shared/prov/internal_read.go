@@ -438,7 +438,7 @@ func (in *internalReader) readAttribute(attrs *attrList, key string, d *json.Dec
 func (in *internalReader) adaptAttribute(attrs attrList, name QName, v Value) (QName, Value) {
 	switch name {
 	case nameLabel:
-		if v.lang == "" {
+		if v.Lang() == "" {
 			v = String(v.text)
 		}
 	case nameValue: // PROV-XML permits it once
@@ -448,7 +448,7 @@ func (in *internalReader) adaptAttribute(attrs attrList, name QName, v Value) (Q
 			}
 		}
 	case nameType: // some tools write classes as strings
-		if local, found := strings.CutPrefix(v.text, "voprov:"); found && v.typ == typeString && ValidLocal(local) {
+		if local, found := strings.CutPrefix(v.text, "voprov:"); found && v.Type() == typeString && ValidLocal(local) {
 			v = Name(voprovTerm(local))
 		}
 	}
@@ -494,7 +494,7 @@ func (in *internalReader) readLiteral(d *json.Decoder) (Value, error) {
 	if err != nil {
 		return Value{}, err
 	}
-	if v.typ.IsZero() { // the datatype has a prefix of the document
+	if v.Type().IsZero() { // the datatype has a prefix of the document
 		typ, err := in.termName(m["type"].(string))
 		if err != nil {
 			return Value{}, err
@@ -517,7 +517,7 @@ func typedText(m map[string]any) (Value, error) {
 		return v, err
 	}
 	m["type"] = datatype
-	if s, ok := datatype.(string); !ok || s == "" || v.lang != "" {
+	if s, ok := datatype.(string); !ok || s == "" || v.Lang() != "" {
 		return Value{}, fmt.Errorf("%w: typed literal with invalid datatype", ErrSyntax)
 	}
 	return Value{text: v.text}, nil
@@ -525,14 +525,14 @@ func typedText(m map[string]any) (Value, error) {
 
 // checkDatatype returns a literal whose text has the form of its datatype. Any other literal becomes a string.
 func (in *internalReader) checkDatatype(v Value) (Value, error) {
-	switch v.typ {
+	switch v.Type() {
 	case typeQualifiedName, xsdTerm("QName"):
 		q, err := in.termName(v.text)
 		return Name(q), err
 	case typeString, typeLangString:
 		return v, nil
 	}
-	if !xsdValid(v.text, v.typ) {
+	if !xsdValid(v.text, v.Type()) {
 		return String(v.text), nil
 	}
 	return v, nil

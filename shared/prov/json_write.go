@@ -178,18 +178,18 @@ func (j *jsonWriter) attribute(same []Attr) {
 }
 
 func (j *jsonWriter) value(v Value) {
-	if v.typ == typeString {
+	if v.Type() == typeString {
 		j.text(v.text)
 		return
 	}
 	j.out.WriteString(`{"$":`)
 	j.text(v.text)
-	if v.lang != "" {
+	if v.Lang() != "" {
 		j.out.WriteString(`,"lang":`)
-		j.text(v.lang)
+		j.text(v.Lang())
 	} else {
 		j.out.WriteString(`,"type":`)
-		j.name(v.typ)
+		j.name(v.Type())
 	}
 	j.out.WriteByte('}')
 }

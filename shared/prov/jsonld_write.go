@@ -176,7 +176,7 @@ func (j *jsonldWriter) attribute(same []Attr) {
 }
 
 // notText reports whether the schema forbids an attribute as a label.
-func notText(a Attr) bool { return a.Value.typ != typeString && a.Value.typ != typeLangString }
+func notText(a Attr) bool { return a.Value.Type() != typeString && a.Value.Type() != typeLangString }
 
 func isText(a Attr) bool { return !notText(a) }
 
@@ -209,12 +209,12 @@ func (j *jsonldWriter) values(name QName, term string, same []Attr) {
 // value writes a link if the context reads the strings of the term as links, or else a value object.
 func (j *jsonldWriter) value(a Attr, term string) {
 	links := term != "" && term != nameValue.Local && term != nameLabel.Local
-	if links && a.Value.typ == typeQualifiedName {
+	if links && a.Value.Type() == typeQualifiedName {
 		prefix, local, _ := strings.Cut(a.Value.text, ":")
 		j.link(QName{prefix, local})
 		return
 	}
-	if a.Name == nameLocation && a.Value.typ == xsdTerm("anyURI") && validIRI(a.Value.text) {
+	if a.Name == nameLocation && a.Value.Type() == xsdTerm("anyURI") && validIRI(a.Value.text) {
 		// JSON-LD takes the text before ":" for a prefix unless "//" follows.
 		if _, rest, _ := strings.Cut(a.Value.text, ":"); strings.HasPrefix(rest, "//") {
 			j.text(a.Value.text)
@@ -229,12 +229,12 @@ func (j *jsonldWriter) literal(v Value) {
 	j.out.WriteString(`{"@value":`)
 	j.text(v.text)
 	switch {
-	case v.lang != "":
+	case v.Lang() != "":
 		j.out.WriteString(`,"@language":`)
-		j.text(v.lang)
-	case v.typ != typeString:
+		j.text(v.Lang())
+	case v.Type() != typeString:
 		j.out.WriteString(`,"@type":`)
-		j.link(v.typ)
+		j.link(v.Type())
 	}
 	j.out.WriteByte('}')
 }

@@ -171,7 +171,7 @@ func placedName(k Kind, a *Attr) QName {
 	case nameType:
 		fits = true
 	case nameLabel:
-		fits = a.Value.typ == typeString || a.Value.typ == typeLangString
+		fits = a.Value.Type() == typeString || a.Value.Type() == typeLangString
 	case nameRole:
 		switch k {
 		case Generation, Usage, Start, End, Invalidation, Association:

@@ -309,7 +309,7 @@ func voFields(marked ...string) []modelField {
 // agentFields are those of agents, whose type must be one of three.
 func agentFields() []modelField {
 	fields := voFields("name!", "type", "comment", "email", "affiliation", "phone", "address", "url")
-	fields[1].accepts = func(v Value) bool { return v.typ == typeString && slices.Contains(agentTypes, v.text) }
+	fields[1].accepts = func(v Value) bool { return v.Type() == typeString && slices.Contains(agentTypes, v.text) }
 	return fields
 }
 

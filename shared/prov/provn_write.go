@@ -110,7 +110,7 @@ func (n *nWriter) attributes(attrs []Attr) {
 }
 
 func (n *nWriter) value(v Value) {
-	if v.typ == typeQualifiedName {
+	if v.Type() == typeQualifiedName {
 		n.out.WriteByte('\'')
 		n.out.WriteString(v.text)
 		n.out.WriteByte('\'')
@@ -119,12 +119,12 @@ func (n *nWriter) value(v Value) {
 	n.scratch = appendN(n.scratch[:0], v.text)
 	n.out.Write(n.scratch)
 	switch {
-	case v.lang != "":
+	case v.Lang() != "":
 		n.out.WriteByte('@')
-		n.out.WriteString(v.lang)
-	case v.typ != typeString:
+		n.out.WriteString(v.Lang())
+	case v.Type() != typeString:
 		n.out.WriteString(" %% ")
-		n.name(v.typ)
+		n.name(v.Type())
 	}
 }
 

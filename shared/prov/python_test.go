@@ -69,8 +69,8 @@ func withoutUnreadable(t *testing.T, g *Graph, forXML bool) *Graph {
 	t.Helper()
 	keep := func(a Attr) bool {
 		v := a.Value
-		plain := v.typ == typeString || v.lang != "" || v.typ == typeQualifiedName
-		return (plain || xsdValid(v.text, v.typ) && v.text != "NaN") && !(forXML && needsXMLEscape(v.text))
+		plain := v.Type() == typeString || v.Lang() != "" || v.Type() == typeQualifiedName
+		return (plain || xsdValid(v.text, v.Type()) && v.text != "NaN") && !(forXML && needsXMLEscape(v.text))
 	}
 	copied, err := New(g.Namespaces()...)
 	if err != nil {

@@ -66,7 +66,7 @@ func statementsWithIRIs(t testing.TB, g *Graph) [][5]any {
 			if q, ok := a.Value.QName(); ok {
 				target = iri(q)
 			}
-			attrs = append(attrs, [5]string{iri(a.Name), a.Value.text, iri(a.Value.typ), a.Value.lang, target})
+			attrs = append(attrs, [5]string{iri(a.Name), a.Value.text, iri(a.Value.Type()), a.Value.Lang(), target})
 		}
 		statements = append(statements, [5]any{st.Kind.String(), iri(st.ID), refs, times, attrs})
 	}

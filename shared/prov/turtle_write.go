@@ -145,7 +145,7 @@ func (t *turtleWriter) property(q QName) {
 }
 
 func (t *turtleWriter) attribute(a Attr) {
-	isName := a.Value.typ == typeQualifiedName
+	isName := a.Value.Type() == typeQualifiedName
 	switch {
 	case a.Name == nameType && isName:
 		t.next()
@@ -156,7 +156,7 @@ func (t *turtleWriter) attribute(a Attr) {
 		t.out.WriteByte(' ')
 	case a.Name == nameLocation:
 		t.property(provTerm("atLocation"))
-		if a.Value.typ == xsdTerm("anyURI") && validIRI(a.Value.text) {
+		if a.Value.Type() == xsdTerm("anyURI") && validIRI(a.Value.text) {
 			t.iri(a.Value.text)
 			return
 		}
@@ -190,19 +190,19 @@ func (t *turtleWriter) iri(s string) {
 }
 
 func (t *turtleWriter) value(v Value) {
-	if v.typ == typeQualifiedName {
+	if v.Type() == typeQualifiedName {
 		t.out.WriteString(v.text)
 		return
 	}
 	t.scratch = appendTurtle(t.scratch[:0], v.text)
 	t.out.Write(t.scratch)
 	switch {
-	case v.lang != "":
+	case v.Lang() != "":
 		t.out.WriteByte('@')
-		t.out.WriteString(v.lang)
-	case v.typ != typeString:
+		t.out.WriteString(v.Lang())
+	case v.Type() != typeString:
 		t.out.WriteString("^^")
-		t.name(v.typ)
+		t.name(v.Type())
 	}
 }
 

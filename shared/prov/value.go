@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+	"unique"
 )
 
 // Attr is one attribute of a statement. Several attributes may have the same name.
@@ -20,29 +21,49 @@ type Attr struct {
 // Double, Boolean, DateTime, AnyURI, Name or Typed. Values are comparable with ==.
 type Value struct {
 	text string
-	lang string
+	kind unique.Handle[valueKind] // a graph can have a million values, and they have few kinds
+}
+
+type valueKind struct {
 	typ  QName
+	lang string
+}
+
+func kindOf(datatype QName) unique.Handle[valueKind] { return unique.Make(valueKind{typ: datatype}) }
+
+// The most common kinds, which are looked up only once.
+var kindString, kindName, kindLong = kindOf(typeString), kindOf(typeQualifiedName), kindOf(xsdTerm("long"))
+
+func (v Value) kindOrZero() valueKind {
+	if v.kind == (unique.Handle[valueKind]{}) {
+		return valueKind{}
+	}
+	return v.kind.Value()
 }
 
 // langTag matches LANGTAG of PROV-N without its '@'.
 var langTag = regexp.MustCompile(`^[a-zA-Z]+(-[a-zA-Z0-9]+)*$`)
 
 // String makes a plain string. Bytes that are not UTF-8 become U+FFFD, because no serialisation can contain them.
-func String(s string) Value { return Value{text: validUTF8(s), typ: typeString} }
+func String(s string) Value { return Value{text: validUTF8(s), kind: kindString} }
 
 // LangString makes a string in the language of a tag such as "en" or "pt-BR".
 func LangString(s, lang string) Value {
-	return Value{text: validUTF8(s), lang: lang, typ: typeLangString}
+	return Value{text: validUTF8(s), kind: unique.Make(valueKind{typeLangString, lang})}
 }
 
 // Int makes an xsd:int.
-func Int(n int32) Value { return Value{text: strconv.FormatInt(int64(n), 10), typ: xsdTerm("int")} }
+func Int(n int32) Value {
+	return Value{text: strconv.FormatInt(int64(n), 10), kind: kindOf(xsdTerm("int"))}
+}
 
 // Long makes an xsd:long.
-func Long(n int64) Value { return Value{text: strconv.FormatInt(n, 10), typ: xsdTerm("long")} }
+func Long(n int64) Value { return Value{text: strconv.FormatInt(n, 10), kind: kindLong} }
 
 // Boolean makes an xsd:boolean.
-func Boolean(b bool) Value { return Value{text: strconv.FormatBool(b), typ: xsdTerm("boolean")} }
+func Boolean(b bool) Value {
+	return Value{text: strconv.FormatBool(b), kind: kindOf(xsdTerm("boolean"))}
+}
 
 // Double makes an xsd:double, with the spelling of XML Schema for NaN and the infinities.
 func Double(f float64) Value {
@@ -53,34 +74,38 @@ func Double(f float64) Value {
 	case math.IsInf(f, -1):
 		text = "-INF"
 	}
-	return Value{text: text, typ: xsdTerm("double")}
+	return Value{text: text, kind: kindOf(xsdTerm("double"))}
 }
 
 // DateTime makes an xsd:dateTime in UTC.
-func DateTime(t time.Time) Value { return Value{text: formatTime(t), typ: xsdTerm("dateTime")} }
+func DateTime(t time.Time) Value {
+	return Value{text: formatTime(t), kind: kindOf(xsdTerm("dateTime"))}
+}
 
 // AnyURI makes an xsd:anyURI.
-func AnyURI(s string) Value { return Value{text: validUTF8(s), typ: xsdTerm("anyURI")} }
+func AnyURI(s string) Value { return Value{text: validUTF8(s), kind: kindOf(xsdTerm("anyURI"))} }
 
 // Name makes a qualified name used as a value, such as the class in prov:type.
-func Name(q QName) Value { return Value{text: q.String(), typ: typeQualifiedName} }
+func Name(q QName) Value { return Value{text: q.String(), kind: kindName} }
 
 // Typed makes a literal of any datatype from its text, which is not checked.
-func Typed(text string, datatype QName) Value { return Value{text: validUTF8(text), typ: datatype} }
+func Typed(text string, datatype QName) Value {
+	return Value{text: validUTF8(text), kind: kindOf(datatype)}
+}
 
 // Text returns the text of the literal.
 func (v Value) Text() string { return v.text }
 
 // Lang returns the language tag, or "".
-func (v Value) Lang() string { return v.lang }
+func (v Value) Lang() string { return v.kindOrZero().lang }
 
 // Type returns the datatype: xsd:string for a plain string, prov:InternationalizedString for one with a language,
 // prov:QUALIFIED_NAME for a qualified name.
-func (v Value) Type() QName { return v.typ }
+func (v Value) Type() QName { return v.kindOrZero().typ }
 
 // QName returns the qualified name that v is, if it is one.
 func (v Value) QName() (QName, bool) {
-	if v.typ != typeQualifiedName {
+	if v.Type() != typeQualifiedName {
 		return QName{}, false
 	}
 	q, err := ParseQName(v.text)
@@ -89,20 +114,20 @@ func (v Value) QName() (QName, bool) {
 
 // validate checks whether v fits into a graph, whose prefixes the function declared checks.
 func (v Value) validate(declared func(QName) error) error {
-	if v.typ.IsZero() {
+	if v.Type().IsZero() {
 		return fmt.Errorf("%w: a value without a datatype", ErrStatement)
 	}
-	if (v.lang != "") != (v.typ == typeLangString) || v.lang != "" && !langTag.MatchString(v.lang) {
-		return fmt.Errorf("%w: invalid language tag %.40q", ErrStatement, v.lang)
+	if (v.Lang() != "") != (v.Type() == typeLangString) || v.Lang() != "" && !langTag.MatchString(v.Lang()) {
+		return fmt.Errorf("%w: invalid language tag %.40q", ErrStatement, v.Lang())
 	}
-	if v.typ == typeQualifiedName {
+	if v.Type() == typeQualifiedName {
 		q, err := ParseQName(v.text)
 		if err != nil {
 			return err
 		}
 		return declared(q)
 	}
-	return declared(v.typ)
+	return declared(v.Type())
 }
 
 func validUTF8(s string) string {

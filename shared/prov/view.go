@@ -125,7 +125,7 @@ func (v *modelView) sectionOf(st *Statement) *section {
 
 // voprovType returns the class of the IVOA model that an attribute asserts, or "".
 func voprovType(a *Attr) string {
-	if a.Name != nameType || a.Value.typ != typeQualifiedName {
+	if a.Name != nameType || a.Value.Type() != typeQualifiedName {
 		return ""
 	}
 	local, _ := strings.CutPrefix(a.Value.text, "voprov:")
@@ -308,7 +308,7 @@ func (v *modelView) isShown(s *section, chosen []QName, fields [][]Value, a *Att
 		if len(fields[i]) != 1 || !slices.Contains(f.sources, a.Name) {
 			continue
 		}
-		if shown := fields[i][0]; shown.text == a.Value.text && shown.lang == a.Value.lang {
+		if shown := fields[i][0]; shown.text == a.Value.text && shown.Lang() == a.Value.Lang() {
 			return true
 		}
 	}

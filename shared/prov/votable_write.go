@@ -263,10 +263,10 @@ func (v *bundleView) yieldAttributes(k Kind, yield func([]any) bool) bool {
 		_, rest := v.fieldsOf(s, st)
 		for _, a := range rest {
 			var lang any
-			if a.Value.lang != "" {
-				lang = a.Value.lang
+			if a.Value.Lang() != "" {
+				lang = a.Value.Lang()
 			}
-			if !yield([]any{idText(st, blank), s.name, a.Name.String(), a.Value.text, a.Value.typ.String(), lang, v.bundle}) {
+			if !yield([]any{idText(st, blank), s.name, a.Name.String(), a.Value.text, a.Value.Type().String(), lang, v.bundle}) {
 				return false
 			}
 		}

@@ -157,24 +157,24 @@ func (x *xmlWriter) attribute(a *Attr) {
 	v := &a.Value
 	mark := QName{} // a datatype that is written within the text
 	switch {
-	case v.lang != "":
+	case v.Lang() != "":
 		// In the prov namespace, the schema permits xml:lang only with this type, except for labels.
 		if a.Name.Prefix == "prov" && a.Name != nameLabel {
 			x.nameAttr(x.xsi+":type", typeLangString)
 		}
 		x.out.WriteString(` xml:lang="`)
-		x.out.WriteString(v.lang)
+		x.out.WriteString(v.Lang())
 		x.out.WriteByte('"')
-	case v.typ == typeString:
-	case v.typ == typeQualifiedName:
+	case v.Type() == typeString:
+	case v.Type() == typeQualifiedName:
 		x.nameAttr(x.xsi+":type", typeXSDQName)
-	case xsdValid(v.text, v.typ) && !needsXMLEscape(v.text):
-		x.nameAttr(x.xsi+":type", v.typ)
+	case xsdValid(v.text, v.Type()) && !needsXMLEscape(v.text):
+		x.nameAttr(x.xsi+":type", v.Type())
 	default:
-		mark = v.typ
+		mark = v.Type()
 	}
 	x.out.WriteByte('>')
-	x.text(v.text, v.typ != typeQualifiedName)
+	x.text(v.text, v.Type() != typeQualifiedName)
 	if !mark.IsZero() {
 		x.out.WriteString(datatypeMark)
 		x.name(mark)
