@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"mime/multipart"
@@ -153,6 +154,7 @@ func TestMemoryCap(t *testing.T) {
 	testenv.Slow(t)
 	s := newCappedWorld(t)
 	t.Run("requests", func(t *testing.T) { sendExpandingRequests(s.userIn(t), s) })
+	t.Run("client leaves", func(t *testing.T) { leaveDuringSubmit(s.userIn(t), s) })
 	t.Run("results", func(t *testing.T) { readExpandingResults(s.userIn(t)) })
 	t.Run("at once", func(t *testing.T) { submitLargeSweeps(s.userIn(t), s) })
 	if s.coordinator.hasEnded() {
@@ -186,6 +188,36 @@ func sendExpandingRequests(u *user, s *standalone) {
 
 	operator := &user{u.T, &world{url: s.url, token: operatorToken, http: s.world.http}, nil}
 	u.expect("an import", 413, "256 MiB")(operator.postJSON("/imports/jobs", `{"jobs":[`, repeated(`{}`, 5_000_000), `]}`))
+}
+
+// leaveDuringSubmit sends a submit that needs many seconds, and closes its connection.
+func leaveDuringSubmit(u *user, s *standalone) {
+	body := `{"name":"left","definition":"wide","each":[{"name":"n","text":"lin:0:1:100000"}`
+	for i := range wideColumns - 1 {
+		body += fmt.Sprintf(`,{"name":"p%d","text":"1"}`, i)
+	}
+	body += "]}"
+	startSubmit(u, s, u.token, len(body), body).Close()
+	eventually(u, "the request has ended", func() error {
+		if !strings.Contains(s.coordinator.log.String(), `"request":"unfinished"`) {
+			return errors.New("it is not in the log")
+		}
+		return nil
+	})
+	u.expect("the sweep of a client that has left", 404, "no sweep")(u.send("GET", "/api/v1/sweeps/left", "", nil))
+}
+
+// startSubmit sends a request with the beginning of a body of some size.
+func startSubmit(u *user, s *standalone, token string, size int, body string) net.Conn {
+	conn, err := net.Dial("tcp", s.http)
+	if err == nil {
+		_, err = fmt.Fprintf(conn, "POST /api/v1/sweeps HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n"+
+			"X-Request-Id: unfinished\r\nContent-Length: %d\r\n\r\n%s", s.http, token, size, body)
+	}
+	if err != nil {
+		u.Fatal(err)
+	}
+	return conn
 }
 
 func readExpandingResults(u *user) {
@@ -245,13 +277,7 @@ func submitLargeSweeps(u *user, s *standalone) {
 		u.Fatal(err)
 	}
 	// A client that sends half of a large body, and then nothing, must not keep others waiting.
-	slow, err := net.Dial("tcp", s.http)
-	if err != nil {
-		u.Fatal(err)
-	}
-	defer slow.Close()
-	fmt.Fprintf(slow, "POST /api/v1/sweeps HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s",
-		s.http, operatorToken, 64<<20, strings.Repeat(" ", 32<<20))
+	defer startSubmit(u, s, operatorToken, 64<<20, strings.Repeat(" ", 32<<20)).Close()
 
 	const submits = 20
 	rows, count := largeRows()
