@@ -17,7 +17,8 @@ import (
 type action struct{ handler, flags, restorer, mask uintptr }
 
 var (
-	message string // the handler reads it
+	//lint:ignore U1000 the handler reads it
+	message string
 
 	mu        sync.Mutex
 	goHandler uintptr // 0 before EndWith
