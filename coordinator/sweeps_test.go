@@ -54,6 +54,25 @@ func TestLargeSweep(t *testing.T) {
 	}
 }
 
+// TestSweepWithRenewedKeys: rows whose URLs have new keys are the same rows, and not further ones.
+func TestSweepWithRenewedKeys(t *testing.T) {
+	w := coordtest.NewWorld(t, coordtest.InMemory)
+	submit := func(key string, ids []int, replace bool, status int) string {
+		var urls []string
+		for _, id := range ids {
+			urls = append(urls, fmt.Sprintf(`"https://example.org/get?id=%d&token=%s"`, id, key))
+		}
+		return postSweep(w, coordtest.Alice, "", fmt.Sprintf(`{"name": "keyed", "definition": "trial", "replace": %t,
+			"each": [{"name": "data", "values": [%s]}]}`, replace, strings.Join(urls, ",")), status).Text()
+	}
+	submit("A", []int{1}, false, http.StatusCreated)
+	w.WantWords(submit("B", []int{1, 2}, false, http.StatusConflict), "differs in 1 row", "has another key")
+	w.WantWords(submit("B", []int{1, 2}, true, http.StatusOK), `"new":1`, `"replaced":1`)
+	if got := sweepCounts(w, "keyed").Rows; got != 2 {
+		t.Errorf("the sweep has %d rows, want 2", got)
+	}
+}
+
 // TestFilesOfSweepsExpire: uploads are kept for a day without a submit, and for as long as the results with one.
 func TestFilesOfSweepsExpire(t *testing.T) {
 	testenv.Slow(t)

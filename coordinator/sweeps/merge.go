@@ -297,6 +297,11 @@ func (m *merger) differIn(name string, r *planRow, had, now []item) {
 		place = fmt.Sprintf("%s of row %s", name, r.Name)
 	}
 	before, after := describe(had), describe(now)
+	hasOtherKey := func(a, b item) bool { return a.Text == b.Text && a.URL != b.URL }
+	if slices.EqualFunc(had, now, hasOtherKey) {
+		m.differ("the URL for %s has another key, which could give another file", place)
+		return
+	}
 	if before == after {
 		m.differ("%s has another source, or its sweep has more rows", place)
 		return

@@ -16,6 +16,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/prov"
 )
 
 // The name of a row identifies it when its sweep is submitted again, and is the folder of its results.
@@ -122,23 +123,30 @@ func fileTags(refs []string) []string {
 		func(p string) string { return stem(path.Base(p)) }, path.Base,
 		func(p string) string { return stem(below(p)) }, below,
 	} {
-		if tags, areApart := tagsBy(refs, paths, tag); areApart {
+		if tags, areApart := tagsBy(refs, paths, func(i int) string { return tag(paths[i]) }); areApart {
 			return tags
 		}
 	}
+	// These are URLs that differ only in their query. Readers see the tags, so keys count only if nothing else differs.
+	hashed := func(i int, url string) string {
+		return strings.Replace(withHash(stem(path.Base(paths[i])), url), "~", "-", 1)
+	}
+	if tags, areApart := tagsBy(refs, paths, func(i int) string { return hashed(i, prov.PublicURL(refs[i])) }); areApart {
+		return tags
+	}
 	tags := make([]string, len(refs))
-	for i, ref := range refs { // URLs that differ only in their query, which can have a key
-		tags[i] = strings.Replace(withHash(stem(path.Base(paths[i])), ref), "~", "-", 1)
+	for i, ref := range refs {
+		tags[i] = hashed(i, ref)
 	}
 	return tags
 }
 
-func tagsBy(refs, paths []string, tag func(string) string) (tags []string, areApart bool) {
+func tagsBy(refs, paths []string, tag func(i int) string) (tags []string, areApart bool) {
 	owners := map[string]string{}
 	for i, p := range paths {
 		text := ""
 		if p != "" {
-			text = tag(p)
+			text = tag(i)
 		}
 		if owner, isTaken := owners[text]; isTaken && owner != refs[i] {
 			return nil, false

@@ -25,6 +25,18 @@ func TestTagsOfFiles(t *testing.T) {
 	}
 }
 
+func TestTagsLackKeys(t *testing.T) {
+	tags := func(key string) []string {
+		return fileTags([]string{"https://example.org/get?id=1&token=" + key, "https://example.org/get?id=2&token=" + key})
+	}
+	if a, b := tags("A"), tags("B"); a[0] != b[0] || a[0] == a[1] {
+		t.Errorf("got %q and %q, want two tags that do not depend on the key", a, b)
+	}
+	if got := fileTags([]string{"https://example.org/get?key=1", "https://example.org/get?key=2"}); got[0] == got[1] {
+		t.Errorf("URLs that differ only in their keys: got %q, want two tags", got)
+	}
+}
+
 func TestNamesCanBeFolders(t *testing.T) {
 	for _, text := range []string{"", ".", "..", "../x", "a\x00b", `a\b`, "Ω", strings.Repeat("é", 300)} {
 		name := rowName([]string{safeTag(text)})

@@ -16,34 +16,54 @@ func (m *merger) keepNames() {
 	if m.hasOwnNames || !hasFiles {
 		return
 	}
+	isTaken := map[string]bool{}
+	others := make([]*planRow, len(m.asked.Rows))
+	for i := range others {
+		others[i] = &m.asked.Rows[i]
+	}
+	for _, withKeys := range []bool{true, false} { // a row stays the same row when the key of its URL is renewed
+		if len(others) > 0 {
+			others = m.takeOldNames(others, isTaken, withKeys)
+		}
+	}
+	for _, r := range others {
+		if isTaken[r.Name] {
+			r.Name = rowName([]string{withHash(r.Name, m.identity(r.Cells, true))})
+		}
+	}
+}
+
+// takeOldNames gives rows the names of old rows with the same identity, and returns the other rows. Without keys, an
+// identity counts only if one old row has it.
+func (m *merger) takeOldNames(rows []*planRow, isTaken map[string]bool, withKeys bool) (others []*planRow) {
 	old := m.old.plan
 	names := make(map[[sha256.Size]byte]string, len(old.Rows))
-	keyOf := func(c cells) [sha256.Size]byte { return sha256.Sum256([]byte(m.identity(c))) }
+	keyOf := func(c cells) [sha256.Size]byte { return sha256.Sum256([]byte(m.identity(c, withKeys))) }
 	for i := range old.Rows {
-		names[keyOf(m.cellsOf(old, &old.Rows[i]))] = old.Rows[i].Name
+		key := keyOf(m.cellsOf(old, &old.Rows[i]))
+		if _, isKnown := names[key]; isKnown && !withKeys {
+			names[key] = ""
+		} else {
+			names[key] = old.Rows[i].Name
+		}
 	}
-
-	var others []*planRow
-	isTaken := map[string]bool{}
-	for i := range m.asked.Rows {
-		r := &m.asked.Rows[i]
+	for _, r := range rows {
 		if name := names[keyOf(r.Cells)]; name != "" && !isTaken[name] {
 			r.Name, isTaken[name] = name, true
 		} else {
 			others = append(others, r)
 		}
 	}
-	for _, r := range others {
-		if isTaken[r.Name] {
-			r.Name = rowName([]string{withHash(r.Name, m.identity(r.Cells))})
-		}
-	}
+	return others
 }
 
 // identity returns what the user has typed for a row, without resources.
-func (m *merger) identity(row cells) string {
+func (m *merger) identity(row cells, withKeys bool) string {
 	var parts []string
 	for i, it := range row.all() {
+		if !withKeys {
+			it.URL = ""
+		}
 		if !isResource(m.next.Columns[i]) {
 			parts = append(parts, fmt.Sprintf("%q", cmp.Or(it.Path, it.URL, it.Text)))
 		}
