@@ -189,3 +189,33 @@ func TestRulesOfOperatorsHold(t *testing.T) {
 		}
 	}
 }
+
+// TestPortalGetsNoKeys: a portal neither reads the keys in the URLs of its user, nor puts them into jobs of its own.
+func TestPortalGetsNoKeys(t *testing.T) {
+	t.Parallel()
+	w := startPrivacy(t)
+	portal := allowPortal(t, coordtest.NewBrowser(t, w.Node).Login(coordtest.Alice), "trial").Token
+	started, made := w.CreateAs(coordtest.Alice, "trial", "data", keyedURL), w.CreateAs(portal, "trial")
+	w.PostAs(portal, started+"/phase", http.StatusSeeOther, "PHASE", "RUN")
+	w.PostAs(coordtest.Alice, made+"/parameters", http.StatusSeeOther, "data", keyedURL)
+	sweep := w.submitSweep(coordtest.Alice, userapi.SubmitSweep{
+		Name: "keyed", Each: []userapi.Each{{Name: "data", Values: []string{keyedURL}}},
+	})
+
+	answers := []*coordtest.Answer{w.GetAs(portal, "/codes/trial?from="+sweep)}
+	for _, job := range []string{path.Base(started), path.Base(made)} {
+		reference := "consort:" + job + "/data"
+		answers = append(answers,
+			w.GetAs(portal, "/codes/trial?from="+job),
+			w.sendJSON(portal, http.MethodPost, "/api/v1/jobs/"+job+"/repeat", map[string]bool{"run": true}),
+			w.PostAs(portal, "/rest/trial", http.StatusBadRequest, "data", reference),
+			w.sendJSON(portal, http.MethodPost, "/api/v1/sweeps", userapi.SubmitSweep{
+				Name: "taken", Definition: "trial", Each: []userapi.Each{{Name: "data", Text: reference}},
+			}))
+	}
+	for i, a := range answers {
+		if !strings.Contains(a.Text(), "and no portal") || strings.Contains(a.Text(), urlKey) {
+			t.Errorf("request %d: got %d %.500s; want a refusal for portals, and no key", i, a.Status, a.Text())
+		}
+	}
+}

@@ -51,7 +51,7 @@ const (
 	Import                         // Cluster: add the jobs and accounts of another system
 
 	ManageCredentials // User: list, store and remove the user's logins at archives
-	UseKeys           // Job: read the keys in its URLs, and use them in a new job. Not even operators may
+	UseKeys           // Job: read the keys in its URLs, and use them in a new job. Neither operators nor portals may
 	SendResults       // Job: have its results sent that stay at their site
 	ListDefinitions   // Cluster: list those definitions for which the principal has ReadDefinition
 )
@@ -222,8 +222,8 @@ func (g *Guard) hasRight(p Principal, a Action, o Object) bool {
 		return allowed
 	case ListDefinitions:
 		return allowed || g.cfg.PublicCodes
-	case UseKeys:
-		return allowed && !o.gone && o.name == p.Owner()
+	case UseKeys: // a portal gets none, because the owner can put a key also into a job that the portal has made
+		return allowed && !o.gone && o.name == p.Owner() && p.Portal == ""
 	case SendResults:
 		if !o.sharing.FindLink(p.Link).GetTransfers() {
 			p.Link = ""

@@ -35,7 +35,7 @@ func (f *codeForm) addEarlierSweep(form *request.Form) ([]definition.Problem, er
 	}
 	submit, isAllowed := f.Sweeps.Repeat(f.user, sheet)
 	if !isAllowed {
-		return []definition.Problem{{Why: "only the owner of a sweep can run it again"}}, nil
+		return []definition.Problem{{Why: "only the owner of a sweep can run it again, and no portal"}}, nil
 	}
 	e := &earlierSweep{codeForm: f, form: form, SubmitSweep: submit}
 	if len(e.Files) > maxFiles {
