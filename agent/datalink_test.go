@@ -34,3 +34,33 @@ func TestDataLinkInFormatOne(t *testing.T) {
 		}
 	}
 }
+
+// TestDataLinkFailuresLackKeys: all readers of a job see why it has failed.
+func TestDataLinkFailuresLackKeys(t *testing.T) {
+	const key = "PLANTEDkey"
+	w := newWorld(t)
+	url := archive(t, w, "[fetch]\nurls = [\"URL/\"]\n", func(rw http.ResponseWriter, r *http.Request) {
+		cells, ok := map[string]string{
+			"/refusal": "<TD/><TD>no access to " + r.RequestURI + "</TD>", "/links": "<TD>" + key + "/cube</TD><TD/>",
+		}[r.URL.Path]
+		if !ok {
+			http.NotFound(rw, r)
+			return
+		}
+		fmt.Fprint(rw, `<VOTABLE><RESOURCE type="results"><TABLE><FIELD name="ID"/><FIELD name="access_url"/>`+
+			`<FIELD name="error_message"/><FIELD name="semantics"/><DATA><TABLEDATA>`+
+			`<TR><TD>1</TD>`+cells+`<TD>#this</TD></TR></TABLEDATA></DATA></TABLE></RESOURCE></VOTABLE>`)
+	})
+	w.start()
+	code := agenttest.Code("true")
+	code["definition.toml"] = strings.NewReplacer(`from = ["upload"]`, `from = ["url"]`, "format = 1", "format = 2").
+		Replace(code["definition.toml"])
+	for path, want := range map[string]string{"/refusal": "no access to /refusal?token=…", "/links": "/…/cube"} {
+		lease := w.c.Lease(code)
+		lease.Inputs = []siteapi.Input{{Name: "data", FileName: "data", URL: url + path + "?token=" + key}}
+		job := w.c.WaitPhase(w.c.Queue(lease), "ERROR")
+		if got := job.Message; !strings.Contains(got, want) || strings.Contains(got+fmt.Sprint(job.Facts.Notes), key) {
+			t.Errorf("%s: got %q with the notes %q; want %q, and no key", path, got, job.Facts.Notes, want)
+		}
+	}
+}

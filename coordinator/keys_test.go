@@ -63,7 +63,8 @@ func (w *privacy) plantKeys(o *owner) {
 	finish := func() string {
 		a, now := w.Site.TakeLease(), time.Now()
 		a.Report("running")
-		a.Commit(siteapi.Facts{Started: now, Ended: now, Logs: []siteapi.Log{a.StoreLog("stdout", a.Job)}},
+		logs := []siteapi.Log{a.StoreLog("stdout", a.Job)}
+		a.Commit(siteapi.Facts{Started: now, Ended: now, Logs: logs, Notes: []string{"fetched " + keyedURL}},
 			coordtest.MainOutput("result of "+a.Job))
 		return a.Job
 	}
@@ -317,4 +318,24 @@ func TestSweepOfForbiddenCode(t *testing.T) {
 		w.JSON(coordtest.Alice, "/sweeps/"+id, &sweep)
 		return strings.Contains(sweep.Reason, "may not run this code any more")
 	})
+}
+
+// TestReportsOfSitesLackKeys: older agents pass on the keys that a server has repeated.
+func TestReportsOfSitesLackKeys(t *testing.T) {
+	t.Parallel()
+	w := startPrivacy(t)
+	job := coordtest.JobID(w.CreateAs(coordtest.Alice, "trial", "data", keyedURL, "PHASE", "RUN"))
+	a := w.Site.TakeLease()
+	check := func(want ...string) {
+		t.Helper()
+		text := w.GetAs(coordtest.Alice, "/api/v1/jobs/"+job).Text()
+		if w.WantWords(text, want...); strings.Contains(text, urlKey) {
+			t.Errorf("want no key in %s", text)
+		}
+	}
+	waiting := siteapi.Report{State: "staging", Facts: siteapi.Facts{Reason: "waits for /" + urlKey}}
+	w.Site.Call(a.Path()+"/report", waiting, nil)
+	check("waits for /…")
+	a.Fail(definition.ClassUser, "no file /"+urlKey, siteapi.Facts{Notes: []string{"followed /" + urlKey}})
+	check("no file /…", "followed /…")
 }

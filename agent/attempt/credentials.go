@@ -3,12 +3,11 @@ package attempt
 import (
 	"context"
 	"encoding/base64"
-	"net/url"
 	"strings"
 
 	"consort/agent/client"
 	"consort/shared/definition"
-	"consort/shared/prov"
+	"consort/shared/redact"
 	"consort/shared/siteapi"
 )
 
@@ -37,55 +36,28 @@ func credentialFailure(in *input, problem string) error {
 		"account page, or with consort credential renew %[1]s. Input %s: %s", in.Credential, in.Name, problem)
 }
 
-// minSecretPart is the length from which a part of a secret cannot be in a message by chance.
-const minSecretPart = 6
-
-// withoutSecret removes a credential, which may be nil, from a text. A server can repeat it in the URL of a redirect.
-func withoutSecret(text string, c *siteapi.Credential) string {
+// secretsOf returns the parts of a credential, which may be nil, that a server can repeat.
+func secretsOf(c *siteapi.Credential) *redact.Secrets {
+	secrets := new(redact.Secrets)
 	if c == nil {
-		return text
+		return secrets
 	}
-	parts := []string{c.Secret, c.SessionToken, base64.StdEncoding.EncodeToString([]byte(c.User + ":" + c.Secret))}
+	secrets.Add(c.Secret, c.SessionToken, base64.StdEncoding.EncodeToString([]byte(c.User+":"+c.Secret)))
 	if c.Kind == siteapi.CredentialCookie {
 		for cookie := range strings.SplitSeq(c.Secret, ";") {
 			_, value, _ := strings.Cut(cookie, "=")
-			parts = append(parts, strings.Trim(value, `" `))
+			secrets.Add(strings.Trim(value, `" `))
 		}
 	}
-	return without(text, parts)
+	return secrets
 }
 
-// withoutKeys removes the keys that an address has from a text. A server can repeat them in the path of a redirect.
-func withoutKeys(text, address string) string {
-	_, query, _ := strings.Cut(address, "?")
-	var keys []string
-	for _, pair := range strings.FieldsFunc(query, func(r rune) bool { return r == '&' || r == ';' }) {
-		if _, value, _ := strings.Cut(pair, "="); prov.PublicURL("?"+pair) != "?"+pair {
-			plain, _ := url.PathUnescape(value)
-			keys = append(keys, value, plain)
-		}
-	}
-	return without(text, keys)
-}
-
-func without(text string, parts []string) string {
-	for _, part := range parts {
-		if len(part) >= minSecretPart {
-			text = strings.NewReplacer(part, "…", url.QueryEscape(part), "…", url.PathEscape(part), "…").Replace(text)
-		}
-	}
-	return text
-}
-
-// redactedError is an error whose message does not have a credential, nor the keys of an address.
+// redactedError is an error whose message lacks secrets.
 type redactedError struct {
 	error
-	credential *siteapi.Credential
-	address    string
+	secrets *redact.Secrets
 }
 
-func (e redactedError) Error() string {
-	return withoutKeys(withoutSecret(e.error.Error(), e.credential), e.address)
-}
+func (e redactedError) Error() string { return e.secrets.Remove(e.error.Error()) }
 
 func (e redactedError) Unwrap() error { return e.error }

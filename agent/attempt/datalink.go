@@ -11,6 +11,7 @@ import (
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/prov"
+	"consort/shared/redact"
 	"consort/shared/siteapi"
 	"consort/shared/votable"
 )
@@ -20,7 +21,7 @@ const maxDataLinks = 3
 
 // dataLinkTarget returns the URL of the file if the download of an address is a DataLink answer, and otherwise "".
 func (a *Attempt) dataLinkTarget(
-	ctx context.Context, in *input, address string, got staging.Download, credential *siteapi.Credential,
+	ctx context.Context, in *input, address string, got staging.Download, secrets *redact.Secrets,
 ) (string, error) {
 	var link string
 	var problem error
@@ -42,7 +43,7 @@ func (a *Attempt) dataLinkTarget(
 	if bundle.Definition.Format < 2 { // a published definition may be one that reads such tables
 		if problem == nil {
 			a.notef("input %s is a DataLink answer, which only format 2 follows; if you expected its file, give %.300s",
-				in.Name, withoutKeys(withoutSecret(prov.PublicURL(link), credential), in.URL))
+				in.Name, secrets.Remove(prov.PublicURL(link)))
 		}
 		return "", nil
 	}

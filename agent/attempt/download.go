@@ -12,6 +12,7 @@ import (
 	"consort/agent/staging"
 	"consort/shared/definition"
 	"consort/shared/prov"
+	"consort/shared/redact"
 	"consort/shared/retry"
 	"consort/shared/siteapi"
 )
@@ -40,13 +41,21 @@ func (a *Attempt) download(ctx context.Context, in *input) (err error) {
 	if limits.Credential != nil {
 		limits.Owner = a.lease.Owner
 	}
+	secrets := secretsOf(limits.Credential)
+	secrets.AddKeys(in.URL)
+	defer func() {
+		if failure, ok := errors.AsType[*Failure](err); ok {
+			redacted := *failure // other inputs may have the same error
+			redacted.Message, err = secrets.Remove(failure.Message), &redacted
+		}
+	}()
 
 	for address, links := in.URL, 0; links <= maxDataLinks; links++ {
-		got, err := a.downloadURL(ctx, in, address, limits)
+		got, err := a.downloadURL(ctx, in, address, limits, secrets)
 		if err != nil {
 			return err
 		}
-		next, err := a.dataLinkTarget(ctx, in, address, got, limits.Credential)
+		next, err := a.dataLinkTarget(ctx, in, address, got, secrets)
 		if err != nil {
 			return err
 		}
@@ -56,24 +65,23 @@ func (a *Attempt) download(ctx context.Context, in *input) (err error) {
 			return a.checkPage(ctx, in, got)
 		}
 		address = next
-		a.notef("input %s is the file #this of a DataLink answer: %.300s",
-			in.Name, withoutKeys(withoutSecret(prov.PublicURL(address), limits.Credential), in.URL))
+		secrets.AddKeys(address)
+		a.notef("input %s is the file #this of a DataLink answer: %.300s", in.Name, secrets.Remove(prov.PublicURL(address)))
 	}
 	return failf(definition.ClassUser, "input %s: more than %d DataLink answers lead to each other", in.Name, maxDataLinks)
 }
 
 // downloadURL fetches one URL for an input into the cache.
 func (a *Attempt) downloadURL(
-	ctx context.Context, in *input, address string, limits fetchLimits,
+	ctx context.Context, in *input, address string, limits fetchLimits, secrets *redact.Secrets,
 ) (got staging.Download, err error) {
 	err = a.retryDownload(ctx, in.Name, func() (reached int64, err error) {
 		if got, err = a.rt.Cache.Download(ctx, a.rt.Downloader, address, limits.Rules); err != nil {
-			err = redactedError{err, limits.Credential, address}
+			err = redactedError{err, secrets} // the log and the reason for a wait have it
 		}
 		return got.Size, err
 	})
-	got.Target, got.Name = withoutSecret(got.Target, limits.Credential), withoutSecret(got.Name, limits.Credential)
-	got.Target = withoutKeys(got.Target, address)
+	got.Name = secretsOf(limits.Credential).Remove(got.Name) // keys stay: key=m31.fits may be the name of the file
 	switch {
 	case ctx.Err() != nil:
 		return got, context.Cause(ctx)

@@ -202,6 +202,9 @@ func (s *Service) viewLocal(fn func(*state.View) error) error {
 
 // propose proposes a command about an attempt for its site, and returns the job's phase.
 func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (siteapi.Answer, error) {
+	if err := s.removeKeys(ctx, a.Job, body); err != nil {
+		return siteapi.Answer{}, err
+	}
 	if report, ok := body.(interface{ GetFacts() *command.Facts }); ok {
 		fitToLevel(report.GetFacts(), s.cfg.State.Level())
 	}

@@ -1,0 +1,19 @@
+package redact
+
+import "testing"
+
+func TestKeys(t *testing.T) {
+	for _, c := range []struct{ query, message, want string }{
+		{"?id=spectrum&token=k%2Fey123", "/k%2Fey123/k/ey123/k%252Fey123/spectrum", "/…/…/…/spectrum"},
+		{"?sig=abcdef#access_token=abcdefgh", "abcdefgh or abcdef", "… or …"},
+		{"?token=0123456789abcdefghij", `cut: "0123456789abcdefgh"`, `cut: "…"`},
+		{"?key=1&pass=", "exit status 1 for /a?key=1&pass=", "exit status 1 for /a?…&pass="},
+		{"/token=abcdef", "é abcdef", "é abcdef"},
+	} {
+		var s Secrets
+		s.AddKeys("https://a.example/get" + c.query)
+		if got := s.Remove(c.message); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.query, got, c.want)
+		}
+	}
+}
