@@ -38,7 +38,7 @@ type file struct {
 // filesOf returns the files of an output.
 func filesOf(ctx context.Context, service *jobs.Service, j *jobs.Job, o *command.Output) ([]file, error) {
 	members := []*command.File{{
-		Path: o.FileName, Sha256: o.Sha256, Size: o.Size, ContentType: o.ContentType,
+		Output: o.Id, Path: o.FileName, Sha256: o.Sha256, Size: o.Size, ContentType: o.ContentType,
 		FormerId: o.FormerId, FormerHash: o.FormerHash,
 	}}
 	if o.Collection {

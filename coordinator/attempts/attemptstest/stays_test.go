@@ -169,7 +169,10 @@ func TestWhoStartsATransfer(t *testing.T) {
 		}
 		plain, allowing := newLink("{}"), newLink(`{"transfers":true}`)
 
-		paths := []string{job + "/results/answer", "/jobs/" + id + "/results.zip", "/api/v1/jobs/" + id + "/results/answer"}
+		store := "/opus/store?ID=" + id + ".answer.1"
+		paths := []string{
+			job + "/results/answer", "/jobs/" + id + "/results.zip", store, "/api/v1/jobs/" + id + "/results/answer",
+		}
 		for _, path := range append(paths, allowing.Results[0].URL) {
 			w.Want(http.StatusConflict, w.Do(coordtest.Request{Method: http.MethodHead, Path: path, Token: coordtest.Alice}))
 		}
@@ -177,12 +180,17 @@ func TestWhoStartsATransfer(t *testing.T) {
 		w.WantWords(w.Want(http.StatusConflict, w.Get(plain.Results[0].URL)).Text(), advice)
 		visitor := coordtest.NewBrowser(t, w.Node).Login(coordtest.Bob)
 		visitor.Open(http.StatusSeeOther, plain.URL)
-		for _, path := range paths[:2] {
+		for _, path := range paths[:3] {
 			w.WantWords(visitor.Open(http.StatusConflict, path), advice)
 		}
 		w.WantWords(visitor.Send(coordtest.Form("/rest/trial", "data", "consort:"+id+"/answer", "PHASE", "RUN")).Text(), advice)
 
 		w.WantWords(w.Want(http.StatusServiceUnavailable, w.Get(allowing.Results[0].URL)).Text(), "on its way")
 		w.Want(http.StatusServiceUnavailable, w.Get(plain.Results[0].URL))
+
+		other := w.CreateAs(coordtest.Alice, "keeper", "PHASE", "RUN")
+		claim(w, w.TakeLeaseOf(other), coordtest.MainOutput("43"))
+		store = "/opus/store?ID=" + coordtest.JobID(other) + ".answer.1"
+		w.WantWords(w.Want(http.StatusServiceUnavailable, w.GetAs(coordtest.Alice, store)).Text(), "on its way")
 	})
 }
