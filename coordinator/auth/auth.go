@@ -180,8 +180,9 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 	return g.CheckPassword(ctx, user, password, client, now)
 }
 
-// tokenForm matches the tokens that Consort makes, also with the line end of their file.
-var tokenForm = regexp.MustCompile(`^[A-Z2-7]{26}\s*$`)
+// tokenForm matches the tokens that Consort makes, the UUIDs of OPUS, and other long random texts in hexadecimal or
+// base64, also with the line end of their file. A password that matches is still checked, and its guesses are delayed.
+var tokenForm = regexp.MustCompile(`^[\w+/=-]{26,}\s*$`)
 
 // AuthenticateDoubtful is Authenticate for a header that may be meant for a proxy. Its wrong passwords have a counter
 // of their own: they limit guessing in the same way, but do not delay other logins.

@@ -144,15 +144,19 @@ func TestGuessing(t *testing.T) {
 
 // TestUnknownTokenDelaysNoLogin: an application sends names that can be those of other people.
 func TestUnknownTokenDelaysNoLogin(t *testing.T) {
-	g, _ := guardWithPasswords(t)
-	var err error
-	for range 12 {
-		_, err = g.Authenticate(t.Context(), basic("ada:ABCDEFGHIJKLMNOPQRSTUVWXY2"), "1.1.1.1", now)
-	}
-	if retry := new(auth.RetryError); !errors.As(err, &retry) {
-		t.Errorf("the last try gave %v, want a delay, because it can be a guess of a password", err)
-	}
-	if _, err := g.CheckPassword(t.Context(), "ada", adaPassword, "2.2.2.2", now); err != nil {
-		t.Errorf("ada cannot log in: %v", err)
+	for _, token := range []string{
+		"ABCDEFGHIJKLMNOPQRSTUVWXY2", "2ed6657d-e927-568b-95e1-2665a8aea6a2", "mJ0-yQ3_kT8vZr1LxW5nB7cD9fGh2sAeUoPi4qRtYw6",
+	} {
+		g, _ := guardWithPasswords(t)
+		var err error
+		for range 12 {
+			_, err = g.Authenticate(t.Context(), basic("ada:"+token), "1.1.1.1", now)
+		}
+		if retry := new(auth.RetryError); !errors.As(err, &retry) {
+			t.Errorf("%s: the last try gave %v, want a delay, because it can be a guess of a password", token, err)
+		}
+		if _, err := g.CheckPassword(t.Context(), "ada", adaPassword, "2.2.2.2", now); err != nil {
+			t.Errorf("%s: ada cannot log in: %v", token, err)
+		}
 	}
 }
