@@ -251,6 +251,8 @@ func TestOpusImportReportsDamage(t *testing.T) {
 		in.Exec("UPDATE jobs SET creation_time = 'yesterday' WHERE jobid = 'a00005'")
 		in.Exec("UPDATE jobs SET phase = 'LOST' WHERE jobid = 'a00006'")
 		in.Exec("UPDATE entities SET file_dir = '/var/opt/opus/db/.', file_name = 'job_database.db' WHERE entity_id = 'e00011'")
+		in.Exec("UPDATE job_parameters SET value = ?, byref = '1' WHERE jobid = 'a00001' AND name = 'target'",
+			"101 https://a.example/m31?token=PLANTED")
 		in.Write("results/a00001/band_1.txt", "edited by hand")
 		in.Write("jdl/votable/broken_vot.xml", "<VOTABLE")
 		in.AddUser(computed, "all")
@@ -271,6 +273,10 @@ func TestOpusImportReportsDamage(t *testing.T) {
 	r.wantNote(t, "broken", "jdl/votable/broken_vot.xml", true)
 	r.wantNote(t, "a00001", "band_1.txt differs from the hash", false)
 	r.wantNote(t, "a00001", "band_2.txt is missing", false)
+	r.wantNote(t, "a00001", "target is imported without the key", false)
+	if got, _ := json.Marshal(w.jobs()["first"]); !strings.Contains(string(got), `101 https://a.example/m31?token="`) {
+		t.Errorf("want the URL without its key in %s", got)
+	}
 	r.wantNote(t, "a00003", "n.txt is a symbolic link", false)
 	r.wantNote(t, "CountWords", "is called countwords-2", false)
 	r.wantNote(t, "lost", "no description", false)

@@ -38,6 +38,8 @@ type Entity struct {
 // Field is a value that was sent with a job, or a default.
 type Field struct {
 	Name, Text string
+	// ByReference is set if OPUS took the text for the address or the id of a file.
+	ByReference bool
 	// Path is set if the field is a file. Entity can be set too.
 	Path   string
 	Entity Entity
@@ -113,8 +115,8 @@ func (in *Installation) Fields(ctx context.Context, j *Job) (all []Field, err er
 		WHERE p.jobid = ? ORDER BY p.rowid`, []any{j.ID}, func(row []string) error {
 		f := Field{Name: row[0], Text: row[1]}
 		e := entityOf(row[3:])
-		byReference, _ := parseTruth(row[2])
-		if name, ok := strings.CutPrefix(f.Text, "file://"); ok && (byReference || e.ID != "") && !strings.Contains(name, "/") {
+		f.ByReference, _ = parseTruth(row[2])
+		if name, ok := strings.CutPrefix(f.Text, "file://"); ok && (f.ByReference || e.ID != "") && !strings.Contains(name, "/") {
 			f.Path, f.Entity = "uploads/"+j.ID+"/"+name, e
 		} else if isStored(e.Path) {
 			f.Path, f.Entity = e.Path, e

@@ -11,6 +11,7 @@ import (
 
 	"consort/shared/opus"
 	"consort/shared/opus/installation"
+	"consort/shared/prov"
 	"consort/shared/userapi"
 )
 
@@ -121,9 +122,23 @@ func (r *jobReader) readFields(ctx context.Context, job *userapi.ImportedJob, v 
 				return err
 			}
 		}
+		if v.definition.Parameter(name) == nil || f.ByReference {
+			f.Text = r.withoutKeys(name, f.Text)
+		}
 		job.Values = append(job.Values, userapi.ImportedValue{Name: name, Value: f.Text})
 	}
 	return nil
+}
+
+var webAddress = regexp.MustCompile(`(?i)\b(https?|ftp)://\S+`)
+
+// withoutKeys removes the keys from the URLs in an input that becomes a value, because all readers of a job see values.
+func (r *jobReader) withoutKeys(name, text string) string {
+	public := webAddress.ReplaceAllStringFunc(text, prov.PublicURL)
+	if public != text {
+		r.note("%s is imported without the key in its URL, because all readers of the job would see it", name)
+	}
+	return public
 }
 
 // logFiles has the names of logs on the server, and those of their files.
