@@ -22,6 +22,7 @@ import (
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
 	"consort/coordinator/jobs"
 	"consort/shared/failover"
@@ -52,6 +53,9 @@ func (s *Server) handleRequest(c *fiber.Ctx) error {
 	if errors.Is(err, request.ErrContinue) { // see answerExpect
 		c.Status(http.StatusContinue)
 		return nil
+	}
+	if err == nil {
+		err = response.MoveToDisk(c)
 	}
 	if err != nil {
 		if err := s.sendError(c, err); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/meter"
 )
 
 // The parameters of a job must fit into a command. If their values are too large together, the largest of them are
@@ -80,9 +81,25 @@ func (s *Service) Spec(v *state.View, id string) (*state.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.withLargeValues(nil, spec, id)
+}
+
+// lacksMemory is the error of a job that is not read, because the request must first take so many bytes. It cannot wait
+// for them while a view is open.
+type lacksMemory int
+
+func (lacksMemory) Error() string { return "the values of the job need more memory" }
+
+// memoryToShow returns the memory for values of some size, with their escaped copies in an answer.
+func memoryToShow(bytes int) int { return min(12*bytes, 16<<20) }
+
+func (s *Service) withLargeValues(counted *meter.Meter, spec *state.Spec, id string) (*state.Spec, error) {
 	i := slices.IndexFunc(spec.Inputs, isLargeValues)
 	if i < 0 {
 		return spec, nil
+	}
+	if need := memoryToShow(int(spec.Inputs[i].Size)); !counted.Holds(need) {
+		return nil, lacksMemory(need)
 	}
 	f, err := s.cfg.Files.Open(spec.Inputs[i].Sha256)
 	if err != nil {
@@ -103,15 +120,6 @@ func (s *Service) Spec(v *state.View, id string) (*state.Spec, error) {
 	}
 	slices.SortFunc(spec.Parameters, func(a, b *command.Parameter) int { return cmp.Compare(a.Name, b.Name) })
 	return spec, nil
-}
-
-// specWithoutLargeValues reads what a job was asked to do, without the values that are in a file.
-func specWithoutLargeValues(v *state.View, id string) (*state.Spec, error) {
-	spec, err := v.Spec(id)
-	if err == nil {
-		spec.Inputs = slices.DeleteFunc(spec.Inputs, isLargeValues)
-	}
-	return spec, err
 }
 
 func isLargeValues(in *command.Input) bool { return in.Source == command.Input_PARAMETERS }

@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/meter"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -53,6 +54,7 @@ func (s *Service) ReadLog(
 		return nil, ErrBusy
 	}
 	defer s.waiters.leave(p.Owner())
+	meter.From(ctx).ReleaseAll()
 	timer := time.NewTimer(min(wait, MaxWait))
 	defer timer.Stop()
 	for timedOut := wait <= 0; ; {

@@ -58,12 +58,12 @@ func (s *Service) getPolled(ctx context.Context, p auth.Principal, list, id stri
 		return s.Get(ctx, p, list, id)
 	}
 	if j := s.polled.get(active); j != nil {
-		return s.forReader(p, list, j)
+		return s.forReader(ctx, p, list, j)
 	}
 	j, err := s.readForAnybody(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	s.polled.put(active, j) // if j is newer than active, the entry is never used
-	return s.forReader(p, list, j)
+	return s.forReader(ctx, p, list, j)
 }

@@ -2,7 +2,9 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"consort/coordinator/auth"
@@ -11,6 +13,7 @@ import (
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/uws"
 )
 
@@ -52,7 +55,7 @@ func (s *Service) getShared(ctx context.Context, p auth.Principal, list, id stri
 	if err != nil {
 		return nil, err
 	}
-	return s.forReader(p, list, j)
+	return s.forReader(ctx, p, list, j)
 }
 
 // readForAnybody reads a job without a check of rights. Only the result of forReader may be shown.
@@ -61,12 +64,18 @@ func (s *Service) readForAnybody(ctx context.Context, id string) (*Job, error) {
 }
 
 // forReader returns a job as p may read it in a list.
-func (s *Service) forReader(p auth.Principal, list string, j *Job) (*Job, error) {
+func (s *Service) forReader(ctx context.Context, p auth.Principal, list string, j *Job) (*Job, error) {
 	if list != "" && j.Job.Definition != list {
 		return nil, command.ErrNotFound
 	}
 	if err := s.cfg.Guard.Allow(p, auth.ReadJob, auth.Job(j.Job)); err != nil {
 		return nil, err
+	}
+	counted, size := meter.From(ctx), sizeOfAll(j.Spec.Parameters)
+	if size > maxInline && !counted.Holds(memoryToShow(size)) {
+		if err := counted.Take(memoryToShow(size)); err != nil {
+			return nil, err
+		}
 	}
 	return s.hideSources(p, j)
 }
@@ -82,9 +91,14 @@ func (s *Service) read(ctx context.Context, list, id string, allow func(*state.V
 		if err = allow(v, h); err != nil {
 			return err
 		}
-		j, err = s.load(v, h)
+		j, err = s.load(meter.From(ctx), v, h)
 		return err
 	})
+	if need, isLacking := errors.AsType[lacksMemory](err); isLacking {
+		if err = meter.From(ctx).Take(int(need)); err == nil {
+			return s.read(ctx, list, id, allow)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +115,7 @@ func (s *Service) GetInView(v *state.View, p auth.Principal, id string) (*Job, e
 	if err != nil {
 		return nil, err
 	}
-	j, err := s.load(v, h)
+	j, err := s.load(nil, v, h)
 	if err != nil {
 		return nil, err
 	}
@@ -112,12 +126,16 @@ func (s *Service) GetInView(v *state.View, p auth.Principal, id string) (*Job, e
 }
 
 // load reads all that belongs to a job, except its definition.
-func (s *Service) load(v *state.View, h *state.Job) (*Job, error) {
+func (s *Service) load(counted *meter.Meter, v *state.View, h *state.Job) (*Job, error) {
 	j := &Job{Job: h}
-	var err error
-	if j.Spec, err = s.Spec(v, h.Id); content.IsUnreadable(err) { // the rest of the job can still be shown
+	stored, err := v.Spec(h.Id)
+	if err != nil {
+		return nil, err
+	}
+	if j.Spec, err = s.withLargeValues(counted, stored, h.Id); content.IsUnreadable(err) { // the rest of the job can still be shown
 		s.cfg.Logger.Error("a job is shown without its large parameters", "job", h.Id, "error", err)
-		j.Spec, err = specWithoutLargeValues(v, h.Id)
+		j.Spec, err = stored, nil
+		stored.Inputs = slices.DeleteFunc(stored.Inputs, isLargeValues)
 	}
 	if err != nil {
 		return nil, err
@@ -231,6 +249,7 @@ func (s *Service) Wait(
 		return nil, ErrBusy
 	}
 	defer s.waiters.leave(p.Owner())
+	meter.From(ctx).ReleaseAll()
 
 	timer := time.NewTimer(min(timeout, MaxWait))
 	defer timer.Stop()

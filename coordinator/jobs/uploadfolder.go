@@ -17,6 +17,7 @@ import (
 const (
 	smallUpload     = 256 << 10 // bytes
 	parallelUploads = 32
+	copyMemory      = 256 << 10 // bytes, of the store's buffer for each of them
 )
 
 // PutFolder stores the files of a tar file, and returns them as the content of a folder with a name. Each file may have
@@ -45,7 +46,7 @@ func (u *Uploads) PutFolder(
 			return u.overLimit()
 		}
 		source := &tarSource{r}
-		if e.Size > smallUpload || counted.TakeNow(int(e.Size)) != nil {
+		if e.Size > smallUpload || counted.TakeNow(int(e.Size)+copyMemory) != nil {
 			return put(e, source)
 		}
 		data := make([]byte, e.Size)
@@ -53,7 +54,7 @@ func (u *Uploads) PutFolder(
 			return err
 		}
 		work.Go(func() error {
-			defer counted.Release(len(data))
+			defer counted.Release(len(data) + copyMemory)
 			return put(e, bytes.NewReader(data))
 		})
 		return failed.Err()

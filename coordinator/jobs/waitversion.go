@@ -8,6 +8,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/state"
 	"consort/coordinator/watch"
+	"consort/shared/meter"
 	"consort/shared/progress"
 	"consort/shared/uws"
 )
@@ -41,6 +42,7 @@ func (s *Service) WaitUntil(
 		return ErrBusy
 	}
 	defer s.waiters.leave(p.Owner())
+	meter.From(ctx).ReleaseAll()
 	sub := s.cfg.Hub.Subscribe(watch.Job(id))
 	defer sub.Close()
 

@@ -162,7 +162,7 @@ func (t *Tar) Close() error {
 func ReadTar(
 	ctx context.Context, r io.Reader, name string, store func(*Entry, io.Reader) error, wait func() error,
 ) (List, error) {
-	found, err := readEntries(meter.From(ctx), &counter{Reader: r}, name, store)
+	found, err := readEntries(&counter{Reader: r, meter: meter.From(ctx)}, name, store)
 	if err = errors.Join(wait(), err); err != nil {
 		return nil, err
 	}
@@ -182,10 +182,33 @@ func ReadTar(
 type counter struct {
 	io.Reader
 	n, zeros int64
+
+	meter       *meter.Meter
+	inHeader    bool
+	headerRead  int
+	headerBytes int // that the meter has counted
+}
+
+// next returns the next header of an archive that reads from c. A header can have a MiB, and arrive slowly.
+func (c *counter) next(archive *tar.Reader) (*tar.Header, error) {
+	c.inHeader = true
+	h, err := archive.Next()
+	c.meter.Release(c.headerBytes)
+	c.inHeader, c.headerRead, c.headerBytes = false, 0, 0
+	return h, err
 }
 
 func (c *counter) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
+	if c.inHeader {
+		const usual, growth = 16 << 10, 2
+		if c.headerRead += n; c.headerRead > usual {
+			if err := c.meter.TakeNow(growth * n); err != nil {
+				return 0, err
+			}
+			c.headerBytes += growth * n
+		}
+	}
 	if data := len(bytes.TrimRight(p[:n], "\x00")); data > 0 {
 		c.zeros = int64(-data)
 	}
@@ -198,17 +221,18 @@ func padded(size int64) int64 { return (size + tarBlock - 1) / tarBlock * tarBlo
 // entryMemory is the memory in bytes of an entry, without its path.
 const entryMemory = 128
 
-func readEntries(
-	counted *meter.Meter, r *counter, name string, store func(*Entry, io.Reader) error,
-) (found []*Entry, _ error) {
+func readEntries(r *counter, name string, store func(*Entry, io.Reader) error) (found []*Entry, _ error) {
 	for archive, files := tar.NewReader(r), 0; ; {
 		start := padded(r.n)
-		h, err := archive.Next()
+		h, err := r.next(archive)
 		if err == io.EOF && min(r.n-start, r.zeros) < 2*tarBlock { // package tar accepts that
 			return nil, fmt.Errorf("%w: it is cut off, because it has no end mark", ErrBadTar)
 		}
 		if err == io.EOF {
 			return found, nil
+		}
+		if meter.Stopped(err) {
+			return nil, err
 		}
 		if err != nil && !errors.Is(err, tar.ErrInsecurePath) { // CheckPath has the better message
 			return nil, fmt.Errorf("%w: %w", ErrBadTar, err)
@@ -237,7 +261,7 @@ func readEntries(
 		if found = append(found, e); files > MaxFiles || len(found)-files > MaxFiles {
 			return nil, ErrTooMany
 		}
-		if err := counted.Take(entryMemory + len(e.Path)); err != nil {
+		if err := r.meter.Take(entryMemory + len(e.Path)); err != nil {
 			return nil, err
 		}
 		if !IsFolder(e.Path) {

@@ -25,7 +25,7 @@ func (h *Hold) Add(bytes int) error {
 	}
 	if m := h.meter; m != nil {
 		var w *waiter
-		if w, h.err = m.queue.ask(m, bytes, true); w != nil {
+		if w, h.err = m.queue.ask(m, bytes, waitForTurn); w != nil {
 			stop := context.AfterFunc(h.ctx, func() { m.queue.giveUp(w, h.ctx.Err()) })
 			h.err = m.wait(w)
 			stop()

@@ -18,6 +18,7 @@ const (
 	MaxMemory = 256 << 20        // bytes
 	Free      = 128 << 10        // bytes that it gets without asking the queue
 	MaxWork   = 5 * time.Minute  // without a word from or to its client; also of a turn for which others wait
+	MaxTalk   = 30 * time.Second // for which a request with the turn can read or send while other users wait
 	MaxWait   = 10 * time.Minute // in the queue
 )
 
@@ -89,21 +90,32 @@ func (m *Meter) Take(bytes int) error {
 	if err := m.Err(); err != nil || m == nil {
 		return err
 	}
-	w, err := m.queue.ask(m, bytes, true)
+	return m.take(bytes, waitForTurn)
+}
+
+// TakeShared is Take for a little memory that is held while the request waits for its client. It never takes the turn,
+// because a slow client would keep that from others. Call it only while the request holds nothing else.
+func (m *Meter) TakeShared(bytes int) error { return m.take(bytes, waitForRoom) }
+
+// TakeNow is TakeShared, but fails with ErrBusy instead of waiting.
+func (m *Meter) TakeNow(bytes int) error { return m.take(bytes, doNotWait) }
+
+func (m *Meter) take(bytes int, how patience) error {
+	if m == nil {
+		return nil
+	}
+	w, err := m.queue.ask(m, bytes, how)
 	if w == nil {
 		return err
 	}
 	return m.wait(w)
 }
 
-// TakeNow is Take for memory that is held while the request waits for its client. It fails with ErrBusy instead of
-// waiting, and never takes the turn, because a slow client would keep it from others.
-func (m *Meter) TakeNow(bytes int) error {
-	if m == nil {
-		return nil
-	}
-	_, err := m.queue.ask(m, bytes, false)
-	return err
+// Holds reports whether the request has taken at least so many bytes.
+func (m *Meter) Holds(bytes int) bool {
+	holds := true
+	m.locked(func(*Queue) { holds = m.used >= bytes })
+	return holds
 }
 
 func (m *Meter) wait(w *waiter) error {
@@ -131,6 +143,9 @@ func (m *Meter) wait(w *waiter) error {
 func (m *Meter) Release(bytes int) {
 	m.locked(func(q *Queue) { q.shrink(m, max(0, m.used-bytes)) })
 }
+
+// ReleaseAll is for a request that is about to wait for an event, and no longer needs what it has read.
+func (m *Meter) ReleaseAll() { m.Release(MaxMemory) }
 
 // HasTurn reports whether other large requests must wait for this one.
 func (m *Meter) HasTurn() (has bool) {
@@ -169,7 +184,7 @@ func (m *Meter) Err() error {
 	case err != nil:
 	case m.hasLeft():
 		err = errLeft
-	case now-time.Duration(m.workSince.Load()) > MaxWork || m.queue.isOverdue(m):
+	case now-time.Duration(m.workSince.Load()) > MaxWork || m.isOverdue():
 		err = errTime
 	default:
 		return nil
@@ -178,11 +193,26 @@ func (m *Meter) Err() error {
 	return err
 }
 
-// Talked notes that bytes came from the client or went to it. The time of work begins again.
-func (m *Meter) Talked() {
-	if m != nil {
-		m.workSince.Store(int64(m.queue.now()))
+// Talked notes that bytes came from the client or went to it. The time of work begins again. It fails if the request
+// must give up the turn, which a slow client could otherwise keep for hours.
+func (m *Meter) Talked() (err error) {
+	m.locked(func(q *Queue) {
+		if m.workSince.Store(int64(q.now())); q.isOverdue(m) || q.keepsOthersWaiting(m) {
+			err = ErrBusy
+		}
+	})
+	return err
+}
+
+// Renew returns a context with a new meter of the same user, for a step of work that outlives its request.
+func Renew(ctx context.Context) (_ context.Context, done func()) {
+	first := From(ctx)
+	if first == nil {
+		return ctx, func() {}
 	}
+	ctx, m := first.queue.Begin(ctx, func() bool { return false })
+	first.locked(func(*Queue) { m.user = first.user })
+	return ctx, m.Close
 }
 
 // Keep keeps what the meter has counted until done is called once, for an answer that is made after its handler has
@@ -199,6 +229,11 @@ func (m *Meter) Close() {
 			q.remove(m)
 		}
 	})
+}
+
+func (m *Meter) isOverdue() (is bool) {
+	m.locked(func(q *Queue) { is = q.isOverdue(m) })
+	return is
 }
 
 func (m *Meter) locked(do func(*Queue)) {

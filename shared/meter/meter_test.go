@@ -110,6 +110,58 @@ func TestSlowClientsKeepToTheirPart(t *testing.T) {
 	}
 }
 
+func TestSlowClientLosesTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue()
+		slow, other := begin(q, "alice"), begin(q, "bob")
+		mustTake(t, slow, large)
+		time.Sleep(2 * MaxTalk)
+		go mustTake(t, other, large)
+		if time.Sleep(MaxTalk); slow.Talked() != nil {
+			t.Errorf("another has just begun to wait: %v, want no error", slow.Talked())
+		}
+		if time.Sleep(time.Second); !errors.Is(slow.Talked(), ErrBusy) {
+			t.Errorf("another has waited for long: %v, want ErrBusy", slow.Talked())
+		}
+		slow.Close()
+	})
+}
+
+func TestBodiesWaitWithoutTheTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue()
+		var all []*Meter
+		for _, user := range []string{"a", "b", "c", "d"} {
+			for m := begin(q, user); m.TakeNow(Free+step) == nil; m = begin(q, user) {
+				all = append(all, m)
+			}
+		}
+		if err := begin(q, "late").TakeShared(Free + step); err != nil {
+			t.Errorf("the first body of a user, when others have all room: %v, want no error", err)
+		}
+		waits := begin(q, "a")
+		go waits.TakeShared(Free + step)
+		if synctest.Wait(); waits.HasTurn() || waits.Holds(1) {
+			t.Error("a body past its user's part has memory, want that it waits")
+		}
+		all[0].Close()
+		all[1].Close()
+		if synctest.Wait(); !waits.Holds(Free + step) {
+			t.Error("the body still waits, want that it gets the room of an earlier one")
+		}
+
+		for range maxWaiters {
+			go begin(q, "b").TakeShared(modest)
+		}
+		synctest.Wait()
+		begun := time.Now()
+		if err := begin(q, "b").TakeShared(modest); !errors.Is(err, ErrBusy) || time.Since(begun) > 0 {
+			t.Errorf("behind too many of the same user: %v after %v, want ErrBusy at once", err, time.Since(begun))
+		}
+		time.Sleep(2 * MaxWait)
+	})
+}
+
 func TestWorkEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := NewQueue()

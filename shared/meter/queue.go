@@ -2,6 +2,7 @@ package meter
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ const (
 	userMemory   = 32 << 20 // of the shared memory
 	// modest is the size up to which a request can use the last quarter of these two.
 	modest = 4 << 20
+	// assured is what each user gets even if others have taken all, so that a few of its bodies can always arrive.
+	assured = 1 << 20
 	// step is the unit in which a request gets shared memory, so that it need not wait for each row.
 	step = 128 << 10
 
@@ -33,7 +36,7 @@ type Queue struct {
 	turn      *Meter
 	turnSince time.Duration
 	waiters   []*waiter // in the order of their arrival
-	line      []string  // the users who wait; the first gets the next turn
+	line      []string  // the users who wait for the turn; the first gets the next turn
 }
 
 // tally counts bytes by users.
@@ -53,8 +56,19 @@ func (t *tally) add(user string, bytes int) {
 	}
 }
 
+// patience is what a request does if there is no room.
+type patience int
+
+const (
+	doNotWait patience = iota
+	waitForRoom
+	waitForTurn // or for room
+)
+
 type waiter struct {
 	meter *Meter
+	how   patience
+	since time.Duration
 	bytes int
 	done  chan struct{} // closed when err is set
 	err   error
@@ -71,7 +85,7 @@ func (q *Queue) now() time.Duration { return time.Since(q.start) }
 // reports whether its client has left.
 func (q *Queue) Begin(ctx context.Context, hasLeft func() bool) (context.Context, *Meter) {
 	m := &Meter{queue: q, ctx: ctx, hasLeft: hasLeft, keepers: 1}
-	m.Talked()
+	m.workSince.Store(int64(q.now()))
 	m.checkedAt.Store(m.workSince.Load())
 	return context.WithValue(ctx, key{}, m), m
 }
@@ -87,7 +101,7 @@ func (q *Queue) Load() (bytes int64, waiting int) {
 }
 
 // ask counts more memory for a request, or returns what to wait for.
-func (q *Queue) ask(m *Meter, bytes int, mayWait bool) (*waiter, error) {
+func (q *Queue) ask(m *Meter, bytes int, how patience) (*waiter, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
@@ -95,15 +109,27 @@ func (q *Queue) ask(m *Meter, bytes int, mayWait bool) (*waiter, error) {
 		return nil, errMemory
 	case q.resize(m, m.used+bytes):
 		return nil, nil
-	case !mayWait:
+	case how == doNotWait, q.waitersOf(m.user) >= maxWaiters:
 		return nil, ErrBusy
 	}
-	w := &waiter{meter: m, bytes: bytes, done: make(chan struct{})}
-	if q.waiters = append(q.waiters, w); !slices.Contains(q.line, m.user) {
+	w := &waiter{meter: m, how: how, since: q.now(), bytes: bytes, done: make(chan struct{})}
+	if q.waiters = append(q.waiters, w); how == waitForTurn && !slices.Contains(q.line, m.user) {
 		q.line = append(q.line, m.user)
 	}
 	q.admit()
 	return w, nil
+}
+
+// maxWaiters is how many requests of one user can wait. Each takes some time of the processor.
+const maxWaiters = 200
+
+func (q *Queue) waitersOf(user string) (n int) {
+	for _, w := range q.waiters {
+		if w.meter.user == user {
+			n++
+		}
+	}
+	return n
 }
 
 // resize sets the memory of a request, if it has the turn or there is room.
@@ -125,7 +151,8 @@ func (q *Queue) share(m *Meter, used int) bool {
 	if used <= modest {
 		quarters = 4
 	}
-	if more > 0 && !q.shared.hasRoom(m.user, more, userMemory/4*quarters, sharedMemory/4*quarters) {
+	isAssured := q.shared.hasRoom(m.user, more, assured, math.MaxInt64)
+	if more > 0 && !isAssured && !q.shared.hasRoom(m.user, more, userMemory/4*quarters, sharedMemory/4*quarters) {
 		return false
 	}
 	m.shared += more
@@ -161,8 +188,8 @@ func (q *Queue) admit() {
 		return
 	}
 	q.admitFitting()
-	if q.turn == nil && len(q.waiters) > 0 {
-		first := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.meter.user == q.line[0] })
+	if q.turn == nil && len(q.line) > 0 {
+		first := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.how == waitForTurn && w.meter.user == q.line[0] })
 		q.turn, q.turnSince = q.waiters[first].meter, q.now()
 		q.share(q.turn, 0)
 		q.admitFitting()
@@ -182,7 +209,7 @@ func (q *Queue) endWaits(isOver func(*waiter) bool) {
 	stillWaits := map[string]bool{}
 	q.waiters = slices.DeleteFunc(q.waiters, func(w *waiter) bool {
 		if !isOver(w) {
-			stillWaits[w.meter.user] = true
+			stillWaits[w.meter.user] = stillWaits[w.meter.user] || w.how == waitForTurn
 			return false
 		}
 		close(w.done)
@@ -205,9 +232,14 @@ func (q *Queue) giveUp(w *waiter, err error) {
 
 // isOverdue reports whether a request has had the turn for too long, and others wait for it.
 func (q *Queue) isOverdue(m *Meter) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return m == q.turn && len(q.waiters) > 0 && q.now()-q.turnSince > MaxWork
+	return m == q.turn && len(q.line) > 0 && q.now()-q.turnSince > MaxWork
+}
+
+// keepsOthersWaiting reports whether another user has waited for MaxTalk for the turn of a request.
+func (q *Queue) keepsOthersWaiting(m *Meter) bool {
+	return m == q.turn && slices.ContainsFunc(q.waiters, func(w *waiter) bool {
+		return w.how == waitForTurn && w.meter.user != m.user && q.now()-max(w.since, q.turnSince) > MaxTalk
+	})
 }
 
 func (q *Queue) takeDisk(m *Meter, bytes int) error {

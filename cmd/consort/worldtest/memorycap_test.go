@@ -1,6 +1,7 @@
 package worldtest
 
 import (
+	"archive/tar"
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
@@ -12,11 +13,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
 
 	"consort/agent/policy"
+	"consort/shared/filelist"
 	"consort/shared/testenv"
 	"consort/shared/userapi"
 	"consort/shared/uws"
@@ -36,7 +39,7 @@ input = [{ name = "model", file = "model.yaml", schema = "schema.yaml", required
 output = [{ name = "out", main = true, file = "out.txt" }]
 parameter = [{ name = "n", type = "double", default = 1 }, { name = "text", type = "string", default = "a" }`
 	for i := range wideColumns {
-		text += fmt.Sprintf(`, { name = "p%d", type = "double", default = 0 }`, i)
+		text += fmt.Sprintf(`, { name = "p%d", type = "double", default = 0 }, { name = "s%[1]d", type = "string", default = "" }`, i)
 	}
 	return text + "]\n"
 }
@@ -155,6 +158,8 @@ func TestMemoryCap(t *testing.T) {
 	s := newCappedWorld(t)
 	t.Run("requests", func(t *testing.T) { sendExpandingRequests(s.userIn(t), s) })
 	t.Run("client leaves", func(t *testing.T) { leaveDuringSubmit(s.userIn(t), s) })
+	t.Run("answers", func(t *testing.T) { readLargeAnswers(s.userIn(t)) })
+	t.Run("unfinished", func(t *testing.T) { leaveHeadersUnfinished(s.userIn(t), s) })
 	t.Run("results", func(t *testing.T) { readExpandingResults(s.userIn(t)) })
 	t.Run("at once", func(t *testing.T) { submitLargeSweeps(s.userIn(t), s) })
 	if s.coordinator.hasEnded() {
@@ -218,6 +223,49 @@ func startSubmit(u *user, s *standalone, token string, size int, body string) ne
 		u.Fatal(err)
 	}
 	return conn
+}
+
+// readLargeAnswers asks for many pages at once whose escapes make them twenty times as large as their values.
+func readLargeAnswers(u *user) {
+	var values []string
+	for i := range 15 {
+		values = append(values, fmt.Sprintf(`"s%d":"%s"`, i, strings.Repeat("+", 65_000)))
+	}
+	status, text := u.postJSON("/jobs", `{"definition":"wide","values":{`, strings.Join(values, ","), `}}`)
+	id := regexp.MustCompile(`"id":"(\w+)"`).FindStringSubmatch(text)
+	if id == nil {
+		u.Fatalf("a job with large values: %d %.500s; want its id", status, text)
+	}
+	var all sync.WaitGroup
+	for range 24 {
+		all.Go(func() { u.expect("the form", 200, "&#43;")(u.send("GET", "/codes/wide?from="+id[1], "", nil)) })
+	}
+	all.Wait()
+}
+
+// leaveHeadersUnfinished sends folders that end within the header of their first file.
+func leaveHeadersUnfinished(u *user, s *standalone) {
+	var folder bytes.Buffer
+	header := &tar.Header{Name: "a", PAXRecords: map[string]string{"comment": strings.Repeat("a", 1_000_000)}}
+	if err := tar.NewWriter(&folder).WriteHeader(header); err != nil {
+		u.Fatal(err)
+	}
+	request := fmt.Appendf(nil, "POST /rest/copy HTTP/1.1\r\nHost: %s\r\nAuthorization: Bearer %s\r\n"+
+		"Content-Type: multipart/form-data; boundary=b\r\nContent-Length: 2000000\r\n\r\n--b\r\n"+
+		"Content-Disposition: form-data; name=in; filename=in\r\nContent-Type: %s\r\n\r\n%s",
+		s.http, u.token, filelist.TarType, folder.Bytes()[:990_000])
+	for range 900 {
+		conn, err := net.Dial("tcp", s.http)
+		if err != nil {
+			u.Fatal(err)
+		}
+		defer conn.Close()
+		go conn.Write(request) // the server need not read it
+	}
+	bob := (&world{url: s.url, token: bobToken, http: s.world.http}).userIn(u.T)
+	submit := submission("copy")
+	submit.Uploads = append(submit.Uploads, upload("in", "in", make([]byte, 1<<20)))
+	bob.wait(bob.submit(submit), uws.Completed)
 }
 
 func readExpandingResults(u *user) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"consort/coordinator/watch"
+	"consort/shared/meter"
 	"consort/shared/retry"
 )
 
@@ -96,7 +97,9 @@ func (d *feed) run(ctx context.Context, hub *watch.Hub, s Source) {
 
 	for {
 		begun := time.Now()
-		parts, err := s.Parts(ctx)
+		round, done := meter.Renew(ctx)
+		parts, err := s.Parts(round)
+		done()
 		removeCounts(parts)
 		if sub.Closed() {
 			err = context.Canceled

@@ -56,6 +56,7 @@ func (f *Feeds) Open(c *fiber.Ctx, write func(ctx context.Context, w *bufio.Writ
 	if !f.enter(user) {
 		return jobs.ErrBusy
 	}
+	request.Meter(c).ReleaseAll()
 	ctx, stop := request.ClientContext(c)
 	c.Set("X-Accel-Buffering", "no") // for nginx
 

@@ -5,7 +5,6 @@
 package page
 
 import (
-	"bytes"
 	"embed"
 	"fmt"
 	"html/template"
@@ -18,6 +17,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/api/request"
+	"consort/shared/meter"
 )
 
 //go:embed all:templates
@@ -119,13 +119,36 @@ func (t *Templates) SendPart(c *fiber.Ctx, name, part string, content any) error
 }
 
 func (t *Templates) send(c *fiber.Ctx, name, part string, content any, connect []string) error {
-	var html bytes.Buffer
+	html := countedBuffer{counted: request.Meter(c)}
 	if err := t.pages[name].ExecuteTemplate(&html, part, content); err != nil {
 		return fmt.Errorf("page %s: %w", name, err)
 	}
 	setHeaders(c, connect)
-	return sendCompressed(c, html.Bytes())
+	return sendCompressed(c, html.text)
 }
+
+// countedBuffer counts its memory when it grows. Escapes can make a page twenty times as large as the values in it.
+type countedBuffer struct {
+	counted *meter.Meter
+	text    []byte
+}
+
+func (b *countedBuffer) Write(p []byte) (int, error) {
+	if need := len(b.text) + len(p); need > cap(b.text) {
+		size := max(need, 2*cap(b.text), 16<<10)
+		if size > smallPageMemory {
+			if err := b.counted.Take(size); err != nil { // the earlier buffers stand for its compressed copy
+				return 0, err
+			}
+		}
+		b.text = append(make([]byte, 0, size), b.text...)
+	}
+	b.text = append(b.text, p...)
+	return len(p), nil
+}
+
+// smallPageMemory is not counted, so that the page of an error can always be shown.
+const smallPageMemory = 128 << 10
 
 // Render returns the HTML of one template of a page.
 func (t *Templates) Render(name, part string, content any) (string, error) {

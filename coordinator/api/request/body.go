@@ -48,11 +48,21 @@ func bodyStream(c *fiber.Ctx, limit int64) (io.Reader, error) {
 	if ctx.UserValue(TrialKey{}) != nil {
 		return nil, ErrContinue
 	}
-	if stream := ctx.RequestBodyStream(); stream != nil {
-		return stream, nil
+	stream := ctx.RequestBodyStream()
+	if stream == nil {
+		return http.NoBody, nil
 	}
-	return http.NoBody, nil
+	if isArriving(c) {
+		return stream, Meter(c).TakeShared(arrivalMemory)
+	}
+	return stream, nil
 }
+
+// isArriving reports whether a part of the body can still be on its way.
+func isArriving(c *fiber.Ctx) bool { return isChunked(c) || Length(c) > receivedBody }
+
+// arrivalMemory is the memory in bytes of the buffers for a body that has not arrived yet.
+const arrivalMemory = 320 << 10
 
 func newBodyReader(c *fiber.Ctx, stream io.Reader, limit int64) io.Reader {
 	if stream == http.NoBody {
@@ -88,8 +98,9 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 
 	n, err := b.stream.Read(p)
 	b.read += int64(n)
-	b.meter.Talked()
-	switch {
+	switch overdue := b.meter.Talked(); {
+	case overdue != nil && err == nil:
+		b.err = overdue
 	case b.limit > 0 && b.read > b.limit:
 		b.err = tooLarge(b.limit)
 		return 0, b.err
@@ -126,6 +137,9 @@ func ReadBody(c *fiber.Ctx, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	n := c.Context().Request.Header.ContentLength()
+	if isArriving(c) {
+		defer Meter(c).Release(arrivalMemory)
+	}
 	if n <= 0 || n > receivedBody {
 		return ReadAll(c, newBodyReader(c, stream, limit))
 	}

@@ -197,12 +197,15 @@ func checkCharset(charset string) error {
 // fieldMemory is the memory in bytes of a field of a form, without its name and its value.
 const fieldMemory = 200
 
+// valueMemory is the memory for each byte of a job's values, which are checked, stored, and shown in the answer.
+const valueMemory = 12
+
 func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 	data, err := ReadBody(c, limits.Form)
 	if err != nil {
 		return nil, err
 	}
-	if err := Meter(c).Take(2*len(data) + fieldMemory*bytes.Count(data, []byte("&"))); err != nil {
+	if err := Meter(c).Take(valueMemory*len(data) + fieldMemory*bytes.Count(data, []byte("&"))); err != nil {
 		return nil, err
 	}
 	pairs, err := parsePairs(string(data), int(limits.Value))

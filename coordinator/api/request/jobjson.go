@@ -22,6 +22,9 @@ func JSONWithFiles(c *fiber.Ctx, store Store, v any) ([]jobs.Upload, error) {
 		if err != nil || len(data) == 0 {
 			return nil, err
 		}
+		if err := Meter(c).Take(valueMemory * len(data)); err != nil {
+			return nil, err
+		}
 		return nil, decodeStrictly(c, data, v)
 	}
 

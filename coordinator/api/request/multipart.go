@@ -32,6 +32,7 @@ type formReader struct {
 	limits     Limits
 	store      Store
 	fieldLimit *fieldLimiter
+	fieldBytes int          // of all values
 	assigned   map[int]bool // files that UPLOAD assigned to an input, by index
 }
 
@@ -85,6 +86,9 @@ func parseMultipart(c *fiber.Ctx, boundary string, limits Limits, store Store) (
 		if err != nil {
 			return nil, multipartError(err)
 		}
+	}
+	if err := Meter(c).Take(valueMemory * p.fieldBytes); err != nil {
+		return nil, err
 	}
 	return p.form, p.resolveUploads(ctx)
 }
@@ -153,6 +157,7 @@ func (p *formReader) readField(name string, part *multipart.Part) error {
 		return err
 	}
 	p.form.Add(name, string(value))
+	p.fieldBytes += len(name) + len(value)
 	return nil
 }
 

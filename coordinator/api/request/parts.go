@@ -45,8 +45,10 @@ func EachPart(c *fiber.Ctx, read func(Part) error) error {
 		return err
 	}
 
-	reader := multipart.NewReader(body, params["boundary"])
+	headers := &fieldLimiter{r: body}
+	reader := multipart.NewReader(headers, params["boundary"])
 	for range maxParts + 1 {
+		headers.left, headers.inFile = headerAllowance, false
 		part, err := reader.NextRawPart()
 		if err == io.EOF {
 			return nil
@@ -59,7 +61,12 @@ func EachPart(c *fiber.Ctx, read func(Part) error) error {
 		if err != nil || len(header) > maxPartName {
 			return httperror.BadRequest("a part of the form has a malformed or too long Content-Disposition")
 		}
-		if err := read(Part{Name: names["name"], FileName: names["filename"], content: part}); err != nil {
+		headers.inFile = true
+		whole := Part{Name: names["name"], FileName: names["filename"], content: part}
+		if err := read(whole); err != nil {
+			return err
+		}
+		if _, err := io.Copy(io.Discard, whole); err != nil {
 			return err
 		}
 	}

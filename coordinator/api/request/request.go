@@ -1,7 +1,8 @@
 // Package request reads what HTTP clients send, with limits for everything:
 //
 //	form.go, multipart.go  forms with parameters and files; FormLimits has the limits
-//	body.go, spool.go      bodies, and the limits for slow clients
+//	body.go, readall.go    bodies, and the limits for slow clients
+//	spool.go               large bodies and answers on the disk
 //	json.go, jsonshape.go  JSON, and how much memory it needs
 //	pairs.go               the query
 //	request.go             who sent the request, and the parameters of its path
@@ -43,7 +44,7 @@ type Info struct {
 
 	Announcement func() string // returns the text that all pages show, or ""; may be nil
 
-	TempDir func() (string, error) // returns the folder for large bodies; may be nil
+	TempDir func() (string, error) // returns the folder for spools; may be nil
 }
 
 type infoKey struct{}

@@ -1,12 +1,10 @@
 package request
 
 import (
-	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -16,35 +14,18 @@ import (
 	"consort/shared/meter"
 )
 
-// smallInput is the size in bytes up to which input goes straight into memory.
-const smallInput = meter.Free / 2
+// Spool keeps a body or an answer on the disk, so that a slow client holds no memory. Its file has no name, and is
+// encrypted, because both can have secrets.
+type Spool struct {
+	io.Reader // of what Fill has written
 
-// ReadAll reads input whose size has a limit, and counts it with the meter of the request. Large input goes to the disk
-// first, so that a request holds no memory while its client is slow or while it waits in the queue.
-func ReadAll(c *fiber.Ctx, r io.Reader) ([]byte, error) {
-	counted := Meter(c)
-	head, err := io.ReadAll(io.LimitReader(r, smallInput+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(head) <= smallInput {
-		return head, counted.Take(len(head))
-	}
-	r = io.MultiReader(bytes.NewReader(head), r)
-
-	file, err := createSpool(GetInfo(c).TempDir)
-	if err != nil { // a disk that is low on space must not keep a site from reporting
-		const growth = 3
-		data, err := io.ReadAll(countedReader{r, func(n int) error { return counted.Take(growth * n) }})
-		counted.Release((growth - 1) * len(data))
-		return data, err
-	}
-	defer file.Close()
-	return readThrough(file, countedReader{r, counted.TakeDisk}, counted)
+	file    *os.File
+	counted *meter.Meter
 }
 
-// createSpool returns a file without a name.
-func createSpool(folder func() (string, error)) (*os.File, error) {
+// NewSpool returns an empty Spool, which the caller closes. It fails if the disk is low on space.
+func NewSpool(c *fiber.Ctx) (*Spool, error) {
+	folder := GetInfo(c).TempDir
 	if folder == nil {
 		return nil, errors.ErrUnsupported
 	}
@@ -52,49 +33,31 @@ func createSpool(folder func() (string, error)) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.CreateTemp(dir, "body-")
+	file, err := os.CreateTemp(dir, "spool-")
 	if err != nil {
 		return nil, err
 	}
 	_ = os.Remove(file.Name()) // else the next start removes it
-	return file, nil
+	return &Spool{file: file, counted: Meter(c)}, nil
 }
 
-// readThrough writes all input to a file, and then reads it. The file is encrypted, because a body can have secrets.
-func readThrough(file *os.File, r io.Reader, counted *meter.Meter) ([]byte, error) {
+// Fill writes all of r, counts it with the meter of the request, and returns its size.
+func (s *Spool) Fill(r io.Reader) (int, error) {
 	key, start := make([]byte, 16), make([]byte, aes.BlockSize)
 	rand.Read(key)
 	block, _ := aes.NewCipher(key) // fails only for other lengths
 
-	source := &errorRecorder{r: r}
-	size, err := io.Copy(file, cipher.StreamReader{S: cipher.NewCTR(block, start), R: source})
+	source := &errorRecorder{r: countedReader{r, s.counted.TakeDisk}}
+	size, err := io.Copy(s.file, cipher.StreamReader{S: cipher.NewCTR(block, start), R: source})
 	switch {
 	case source.err != nil:
-		return nil, source.err
+		return 0, source.err
 	case err != nil:
-		return nil, content.DiskError("keep the body of a request", err)
+		return 0, content.DiskError("write a temporary file", err)
 	}
-	if err := counted.Take(int(size)); err != nil {
-		return nil, err
-	}
-	data := make([]byte, size)
-	if _, err := file.ReadAt(data, 0); err != nil {
-		return nil, fmt.Errorf("read the body of a request again: %w", err)
-	}
-	cipher.NewCTR(block, start).XORKeyStream(data, data)
-	return data, nil
+	s.Reader = cipher.StreamReader{S: cipher.NewCTR(block, start), R: io.NewSectionReader(s.file, 0, size)}
+	return int(size), nil
 }
 
-// countedReader fails if count refuses the bytes that were read.
-type countedReader struct {
-	r     io.Reader
-	count func(bytes int) error
-}
-
-func (c countedReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	if refusal := c.count(n); refusal != nil {
-		return 0, refusal
-	}
-	return n, err
-}
+// Close frees the space on the disk.
+func (s *Spool) Close() error { return s.file.Close() }

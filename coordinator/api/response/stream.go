@@ -32,8 +32,7 @@ func Stream(c *fiber.Ctx, contentType string, write func(w *bufio.Writer, flush 
 			if extend() != nil || w.Flush() != nil {
 				return errDisconnected
 			}
-			counted.Talked()
-			return nil
+			return counted.Talked()
 		})
 	})
 	return nil
