@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -319,17 +318,20 @@ func (s *Service) check(
 		if err != nil {
 			return nil, err
 		}
+		out.inputs = append(out.inputs, files...)
+		if err := checkInputCount(out.inputs); err != nil {
+			return nil, err
+		}
 		mistakes, doubts, err := s.checkSchema(ctx, p, d, d.Input(in.Name), files, r.UploadsByHash)
 		if err != nil {
 			return nil, err
 		}
 		problems, out.doubts = append(problems, mistakes...), append(out.doubts, doubts...)
-		out.inputs = append(out.inputs, files...)
 	}
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
-	if err := cmp.Or(checkInputCount(out.inputs), s.checkCycle(ctx, r.For, out.inputs)); err != nil {
+	if err := s.checkCycle(ctx, r.For, out.inputs); err != nil {
 		return nil, err
 	}
 	out.doubts = append(out.doubts, unused...)

@@ -37,6 +37,9 @@ func (s *Service) inputFiles(
 			return nil, err
 		}
 		files = append(files, found...)
+		if err := checkInputCount(files); err != nil {
+			return nil, err
+		}
 	}
 	return files, checkFiles(d, declared, files)
 }

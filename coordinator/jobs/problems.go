@@ -12,10 +12,23 @@ import (
 // InvalidError has all wrong and missing values of a request. It wraps command.ErrInvalid.
 type InvalidError struct{ Problems []definition.Problem }
 
+// maxShownProblems is how many problems an answer names.
+const maxShownProblems = 100
+
+// Shown returns the first problems, and one that counts the others.
+func (e *InvalidError) Shown() []definition.Problem {
+	more := len(e.Problems) - maxShownProblems
+	if more <= 1 {
+		return e.Problems
+	}
+	rest := definition.Problem{Name: "request", Why: fmt.Sprint("and ", more, " more problems")}
+	return append(e.Problems[:maxShownProblems:maxShownProblems], rest)
+}
+
 func (e *InvalidError) Error() string {
-	lines := make([]string, len(e.Problems))
-	for i, p := range e.Problems {
-		lines[i] = p.Error()
+	var lines []string
+	for _, p := range e.Shown() {
+		lines = append(lines, p.Error())
 	}
 	return fmt.Sprintf("%v: %s", command.ErrInvalid, strings.Join(lines, "; "))
 }

@@ -29,6 +29,7 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 	checkSites := func(field string, sites []string) {
 		if len(sites) > state.MaxChosenSites {
 			add(field, "can have at most %d values", state.MaxChosenSites)
+			return
 		}
 		for _, name := range sites {
 			if name != "" && !ids.ValidName(name) {

@@ -57,7 +57,7 @@ func ListedFiles(files map[string]File) (paths []string, ok bool) {
 	if err != nil {
 		return nil, false
 	}
-	d, _, err := parse(MainFile, text, pathList(sortedKeys(files)))
+	d, _, err := parse(MainFile, text, pathList(sortedKeys(files)), true)
 	if err != nil {
 		return nil, false
 	}
@@ -93,7 +93,7 @@ func loadFolder(fsys fs.FS, dir string, strict bool) (*Bundle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read definition: %w", err)
 	}
-	d, l, err := parse(main, text, fileFolder{folder})
+	d, l, err := parse(main, text, fileFolder{folder}, strict)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,14 @@ func FromFiles(contents map[string][]byte) (*Bundle, error) { return FromSources
 
 // FromSources is FromFiles for files that need not be in memory. Only MainFile and the templates are loaded. An error
 // of a Source is returned as it is.
-func FromSources(files map[string]File) (*Bundle, error) { return fromFiles(maps.Clone(files), false) }
+func FromSources(files map[string]File) (*Bundle, error) {
+	return fromFiles(maps.Clone(files), false, false)
+}
+
+// FromUnpublished is FromSources for a definition that is not published yet.
+func FromUnpublished(files map[string]File) (*Bundle, error) {
+	return fromFiles(maps.Clone(files), false, true)
+}
 
 // Memory returns at least how many bytes are needed to check, show or edit the files of a definition. Only MainFile,
 // the templates and the text of a page are in memory.
@@ -145,10 +152,12 @@ func Memory(files map[string]File) int {
 	return int(parsed*min(files[MainFile].Size, config.MaxFile) + min(size, most))
 }
 
-// FromFolder is FromSources for all files of a folder: those that the definition does not list are not part of it.
-func FromFolder(files map[string]File) (*Bundle, error) { return fromFiles(maps.Clone(files), true) }
+// FromFolder is FromUnpublished for all files of a folder: those that the definition does not list are not part of it.
+func FromFolder(files map[string]File) (*Bundle, error) {
+	return fromFiles(maps.Clone(files), true, true)
+}
 
-func fromFiles(files map[string]File, deleteOthers bool) (*Bundle, error) {
+func fromFiles(files map[string]File, deleteOthers, isNew bool) (*Bundle, error) {
 	if _, ok := files[MainFile]; !ok {
 		return nil, config.Errors{{File: MainFile, Problem: "is missing"}}
 	}
@@ -156,7 +165,7 @@ func fromFiles(files map[string]File, deleteOthers bool) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, l, err := parse(MainFile, text, pathList(sortedKeys(files)))
+	d, l, err := parse(MainFile, text, pathList(sortedKeys(files)), isNew)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,22 @@ func (p Problem) Error() string {
 	return fmt.Sprintf("%s: %q: %s", p.Name, p.Value, p.Why)
 }
 
+// maxWrong is how many wrong values of one parameter or input are reported, and how many unknown names.
+const maxWrong = 10
+
+// unchecked returns the problem that stands for the values after the last reported one.
+func unchecked(name string, count int) Problem {
+	return Problem{Name: name, Why: fmt.Sprintf("and %d more values, which were not checked", count)}
+}
+
+// withMoreUnknown says in the last of the problems of unknown names how many were left out.
+func withMoreUnknown(problems []Problem, unknown int) []Problem {
+	if unknown > maxWrong {
+		problems[maxWrong-1].Why += fmt.Sprintf("; and %d more unknown names", unknown-maxWrong)
+	}
+	return problems
+}
+
 // Value has the effective values of one parameter: usually one.
 type Value struct {
 	Name    string   `json:"name"`
@@ -142,6 +158,7 @@ func (d *Definition) Effective(given func(name string) []string) Values {
 
 // groupByParameter adds the given values to byName, under the exact names of their parameters.
 func (d *Definition) groupByParameter(given, byName map[string][]string) (problems []Problem) {
+	unknown := 0
 	for _, name := range sortedKeys(given) {
 		if p := d.Parameter(name); p != nil {
 			byName[p.Name] = append(byName[p.Name], given[name]...)
@@ -154,16 +171,21 @@ func (d *Definition) groupByParameter(given, byName map[string][]string) (proble
 		if IsReservedField(name) || slices.Contains(standardFields, strings.ToUpper(name)) {
 			continue
 		}
+		if unknown++; unknown > maxWrong {
+			continue
+		}
 		available := append(parameterNames(d), inputNames(d)...)
 		problems = append(problems, Problem{Name: clip(name), Why: "unknown parameter; available: " + joinNames(available)})
 	}
-	return problems
+	return withMoreUnknown(problems, unknown)
 }
 
 // effective returns the given values after checking them. If there are none, it returns the default, or no values. It
 // overwrites given.
 func (p *Parameter) effective(given []string, check valueCheck) (Value, []Problem) {
-	given = slices.DeleteFunc(given, func(s string) bool { return s == "" && !p.emptyIsValue(check) })
+	if slices.Contains(given, "") && !p.emptyIsValue(check) {
+		given = slices.DeleteFunc(given, func(s string) bool { return s == "" })
+	}
 	if len(given) == 0 {
 		return Value{Name: p.Name, Values: slices.Clone(p.Default), Default: true, Secret: p.Secret}, nil
 	}
@@ -174,6 +196,9 @@ func (p *Parameter) effective(given []string, check valueCheck) (Value, []Proble
 
 	var problems []Problem
 	for i, s := range given {
+		if len(problems) == maxWrong {
+			return Value{}, append(problems, unchecked(p.Name, len(given)-i))
+		}
 		stored, err := check(p, s)
 		if err != nil {
 			problems = append(problems, p.problem(s, err.Error()))
@@ -310,14 +335,15 @@ type InputValue struct {
 func (d *Definition) CheckInputs(given map[string][]Reference, requireAll bool) ([]InputValue, []Problem) {
 	byName := map[string][]Reference{}
 	var problems []Problem
+	unknown := 0
 	for _, name := range sortedKeys(given) {
-		in := d.Input(name)
-		if in == nil {
+		if in := d.Input(name); in != nil {
+			byName[in.Name] = append(byName[in.Name], given[name]...)
+		} else if unknown++; unknown <= maxWrong {
 			problems = append(problems, Problem{Name: clip(name), Why: "unknown input; available: " + joinNames(inputNames(d))})
-			continue
 		}
-		byName[in.Name] = append(byName[in.Name], given[name]...)
 	}
+	problems = withMoreUnknown(problems, unknown)
 
 	var inputs []InputValue
 	for i := range d.Inputs {
@@ -348,7 +374,10 @@ func (in *Input) effective(given []Reference) (*InputValue, []Problem) {
 	}
 
 	var problems []Problem
-	for _, r := range given {
+	for i, r := range given {
+		if len(problems) == maxWrong {
+			return nil, append(problems, unchecked(in.Name, len(given)-i))
+		}
 		if problem := in.referenceProblem(r); problem != "" {
 			problems = append(problems, Problem{Name: in.Name, Value: clip(r.Ref), Why: problem})
 		}

@@ -1,10 +1,13 @@
 package definition
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"consort/shared/config"
+	"consort/shared/testenv"
 )
 
 // TestEffortIsLimited: without these limits, checking a definition of 1 MiB can take minutes.
@@ -24,5 +27,79 @@ func TestEffortIsLimited(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || len(config.List(err)) > maxProblems {
 			t.Errorf("want %q: %.300v", want, err)
 		}
+	}
+}
+
+func TestManyWrongValuesAreCheap(t *testing.T) {
+	var options []string
+	for i := range 300 {
+		options = append(options, fmt.Sprintf("{ value = %d.5 }", i))
+	}
+	d := mustParse(t, with(`
+[[parameter]]
+name = "o"
+type = "double"
+multiplicity = "*"
+options = [`+strings.Join(options, ",")+`]
+[[parameter]]
+name = "p"
+multiplicity = "*"
+pattern = '\pL+'
+[[input]]
+name = "in"
+file = "in/"
+multiplicity = "*"
+`))
+	many := func(text string) []string { return slices.Repeat([]string{text}, 5000) }
+	unknown, unknownInputs := map[string][]string{}, map[string][]Reference{}
+	for i := range 1000 {
+		unknown[fmt.Sprint("x", i)], unknownInputs[fmt.Sprint("x", i)] = nil, nil
+	}
+	expect := func(want string, problems []Problem) {
+		t.Helper()
+		if got := fmt.Sprint(problems); len(problems) > maxWrong+1 || !strings.Contains(got, want) {
+			t.Errorf("got %d problems, want a few with %q: %.500s", len(problems), want, got)
+		}
+	}
+	testenv.CheckAllocations(t, 3<<20, func() {
+		_, problems := d.Check(map[string][]string{"o": many("7"), "p": many("right")}, false)
+		expect("49.5, and 250 more", problems)
+		expect("o: and 4990 more values", problems)
+		_, problems = d.Check(unknown, false)
+		expect("and 990 more unknown names", problems)
+		_, problems = d.CheckInputs(unknownInputs, false)
+		expect("and 990 more unknown names", problems)
+		_, problems = d.CheckInputs(map[string][]Reference{"in": slices.Repeat([]Reference{{Kind: FromJob}}, 5000)}, false)
+		expect("in: and 4990 more values", problems)
+		_, problems = d.Resources(map[string][]string{ResourcePrefix + "cores": many("1")})
+		expect("must be given once", problems)
+	})
+}
+
+func TestPatternsAreCountedFirst(t *testing.T) {
+	files := func(count int, pattern string) map[string]File {
+		var tables string
+		for i := range count {
+			tables += fmt.Sprintf("[[parameter]]\nname = 'p%d'\npattern = '%s'\n", i, pattern)
+		}
+		return NewFiles(map[string][]byte{MainFile: []byte(with(tables))})
+	}
+	for pattern, want := range map[string]string{
+		"(?:" + strings.Repeat("a", 1900) + "){1000}": "repeat too much",
+		"(?i)" + strings.Repeat(`[B-\x{1e942}]`, 100): "Unicode classes",
+	} {
+		testenv.CheckAllocations(t, 2<<20, func() {
+			if _, err := FromUnpublished(files(1, pattern)); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%.20s: got %v, want %q", pattern, err, want)
+			}
+		})
+	}
+
+	classes := files(10, strings.Repeat(`\pZ`, 330))
+	if _, err := FromUnpublished(classes); err == nil || !strings.Contains(err.Error(), "more than 3000 Unicode classes") {
+		t.Errorf("a new definition: got %v, want a refusal of its classes", err)
+	}
+	if _, err := FromSources(classes); err != nil {
+		t.Errorf("a published definition must still load: %v", err)
 	}
 }

@@ -60,7 +60,7 @@ type runTOML struct {
 //
 // paths are the files of the definition, from which the folders and patterns in "files" choose.
 func Parse(file string, text []byte, paths ...string) (*Definition, error) {
-	d, l, err := parse(file, text, pathList(slices.Sorted(slices.Values(paths))))
+	d, l, err := parse(file, text, pathList(slices.Sorted(slices.Values(paths))), false)
 	if err != nil {
 		return nil, err
 	}
@@ -71,8 +71,8 @@ func Parse(file string, text []byte, paths ...string) (*Definition, error) {
 }
 
 // parse returns the definition with its problems so far. It returns an error only if the text cannot be decoded.
-func parse(file string, text []byte, files fileSource) (*Definition, *lint, error) {
-	l := &lint{file: file}
+func parse(file string, text []byte, files fileSource, isNew bool) (*Definition, *lint, error) {
+	l := &lint{file: file, isNew: isNew}
 	var doc document
 	ignored, err := config.SplitIgnored(config.Decode(file, text, &doc))
 	if err != nil {
@@ -105,6 +105,7 @@ type lint struct {
 	file  string
 	where *config.Positions
 	errs  config.Errors
+	isNew bool // it is not published yet, so it must also keep the limits that earlier releases did not have
 	effort
 
 	fileEntries []int // for each of Definition.Files, the index of its entry in "files"

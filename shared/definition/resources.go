@@ -71,7 +71,7 @@ func (d *Definition) Resources(given map[string][]string) (Resources, []Problem)
 		if !ok {
 			continue
 		}
-		for _, value := range given[name] {
+		for _, value := range given[name][:min(len(given[name]), 2)] {
 			problem := "must be given once"
 			if !seen[key] {
 				problem = r.set(l, key, value)

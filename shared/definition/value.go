@@ -204,14 +204,6 @@ func (p *Parameter) constrain(v string) (string, error) {
 	return v, nil
 }
 
-// compileWhole compiles a pattern that must match the whole text.
-func compileWhole(pattern string) (*regexp.Regexp, error) {
-	if _, err := regexp.Compile(pattern); err != nil { // "a)(b" is invalid, but would be valid within parentheses
-		return nil, err
-	}
-	return regexp.Compile(`^(?:` + pattern + `)$`)
-}
-
 // readList reads booleans or numbers. The stored value of an array parameter is a list with spaces between its values.
 func (p *Parameter) readList(s string) (string, error) {
 	if p.Type.Numeric() && (p.isOnSky() || value.SameUnit(p.Unit, "deg")) && value.LooksSexagesimal(s) {
@@ -309,7 +301,8 @@ func compareNumbers(a, b string) int { return numbersOf(a)[0].Compare(numbersOf(
 
 // same reports whether two checked values are the same, whatever their spelling.
 func (p *Parameter) same(a, b string) bool {
-	return a == b || p.Verbatim && p.Standard(a) == p.Standard(b) || p.Type.isReal() && slices.Equal(numbersOf(a), numbersOf(b))
+	return a == b || !p.plainlyDiffer(a, b) &&
+		(p.Verbatim && p.Standard(a) == p.Standard(b) || p.Type.isReal() && slices.Equal(numbersOf(a), numbersOf(b)))
 }
 
 // Same reports whether two lists of checked values are the same, whatever their spelling.
@@ -320,12 +313,28 @@ func (p *Parameter) chooseOption(v string) (string, error) {
 	if p.hasOption(v) {
 		return v, nil
 	}
-	for _, o := range p.Options {
-		if p.Type.isReal() && p.firstSpelling(o.Value) == p.firstSpelling(v) || p.Verbatim && p.same(o.Value, v) {
-			return o.Value, nil
+	if p.Type.isReal() || p.Verbatim {
+		first := p.firstSpelling(v)
+		for _, o := range p.Options {
+			if p.plainlyDiffer(o.Value, v) {
+				continue
+			}
+			if p.Type.isReal() && p.firstSpelling(o.Value) == first || p.Verbatim && p.same(o.Value, v) {
+				return o.Value, nil
+			}
 		}
 	}
 	return "", fmt.Errorf("must be one of %s", p.optionList())
+}
+
+// plainlyDiffer reports whether two checked values are different single numbers. It is much quicker than same.
+func (p *Parameter) plainlyDiffer(a, b string) bool {
+	if !p.Type.Numeric() {
+		return false
+	}
+	x, errA := strconv.ParseFloat(a, p.Type.bits())
+	y, errB := strconv.ParseFloat(b, p.Type.bits())
+	return errA == nil && errB == nil && x != y
 }
 
 func (p *Parameter) hasOption(v string) bool {
@@ -338,9 +347,12 @@ func (p *Parameter) hasOption(v string) bool {
 }
 
 func (p *Parameter) optionList() string {
-	names := make([]string, len(p.Options))
-	for i, o := range p.Options {
-		names[i] = o.Value
+	var names []string
+	for _, o := range p.Options[:min(len(p.Options), maxListedNames)] {
+		names = append(names, o.Value)
+	}
+	if more := len(p.Options) - len(names); more > 0 {
+		names = append(names, fmt.Sprint("and ", more, " more"))
 	}
 	return strings.Join(names, ", ")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"golang.org/x/text/message"
 
+	"consort/shared/definition"
 	"consort/shared/meter"
 )
 
@@ -39,6 +40,7 @@ type stop struct{ error }
 type check struct {
 	document *document
 	hold     *meter.Hold
+	parsing  func(bytes int) error // counts the memory for reading a pattern, while the schema is compiled
 	steps    int
 	nesting  int
 	depth    int // of the value of the innermost guard
@@ -246,11 +248,23 @@ type pattern struct {
 
 // compilePattern is the jsonschema.RegexpEngine of a schema. The library also calls it for values of the format regex.
 func (s *Schema) compilePattern(text string) (jsonschema.Regexp, error) {
-	const maxPattern = 100_000
+	const maxPattern, stepsOfClass = 100_000, 200
 	s.check.count(len(text) / 8)
 	if len(text) > maxPattern {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxPattern)
 	}
+	cost := definition.CostOfPattern(text)
+	switch {
+	case s.compiled == nil:
+		if err := s.check.parsing(cost.Memory); err != nil {
+			panic(stop{err})
+		}
+	case cost.Memory > maxRoom/2:
+		return nil, fmt.Errorf("reading it needs more than %d MiB of memory", maxRoom/2>>20)
+	case cost.Memory > s.check.room/2:
+		panic(stop{errRoom})
+	}
+	s.check.count(stepsOfClass * cost.Classes)
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, err

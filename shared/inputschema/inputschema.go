@@ -81,6 +81,7 @@ func compile(
 	hold := meter.NewHold(ctx)
 	defer hold.Release()
 	s, loader := &Schema{isJSON: in.IsJSON(), check: check{hold: hold}}, &fileLoader{files: files, hold: hold, partsLeft: mostParts}
+	s.check.parsing = hold.Peak()
 	defer catch(&err)
 
 	var parts []*jsonschema.Schema

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"consort/shared/definition"
+	"consort/shared/meter"
 	"consort/shared/testenv"
 )
 
@@ -234,4 +235,23 @@ func TestAliasesOfLongTextsAreLimited(t *testing.T) {
 			t.Errorf("%.10s: got %v, want the limit of text", value, mistake)
 		}
 	}
+}
+
+func TestPatternsAreCountedBeforeTheyAreParsed(t *testing.T) {
+	classes := `"` + strings.Repeat(`\\pL`, 30_000) + `"`
+	ctx, counted := meter.NewQueue().Begin(t.Context(), func() bool { return false })
+	defer counted.Close()
+	s := mustCompile(t, "a.json", `{"$schema": "http://json-schema.org/draft-07/schema#", "format": "regex"}`)
+	testenv.CheckAllocations(t, 16<<20, func() {
+		files := definition.NewFiles(map[string][]byte{"s.json": []byte(`{"pattern": ` + classes + `}`)})
+		if _, err := Compile(ctx, &definition.Input{Schema: "s.json"}, files); !meter.Stopped(err) {
+			t.Errorf("in a schema: got %.200v, want the limit of memory", err)
+		}
+		if got := checked(t, s, classes); got == "" {
+			t.Error("as a value: got no mistake, want one")
+		}
+		if got := checked(t, s, `"`+strings.Repeat(`\\pL`, 100)+`"`); got != "" {
+			t.Errorf("a smaller value: got %.200q, want no mistake", got)
+		}
+	})
 }

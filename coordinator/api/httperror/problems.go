@@ -17,7 +17,7 @@ func Problems(err error) []definition.Problem {
 	case err == nil:
 		return nil
 	case errors.As(err, &invalid):
-		return invalid.Problems
+		return invalid.Shown()
 	}
 	text := strings.TrimPrefix(Classify(err).Message, command.ErrInvalid.Error()+": ")
 	return []definition.Problem{{Why: text}}

@@ -177,7 +177,7 @@ func readBundle(c *fiber.Ctx, spool *definition.Spool) (*definition.Bundle, erro
 	if err := meter.From(request.Context(c)).Take(definition.Memory(files)); err != nil {
 		return nil, err
 	}
-	bundle, err := definition.FromSources(files)
+	bundle, err := definition.FromUnpublished(files)
 	if len(config.List(err)) > 0 {
 		return nil, httperror.BadRequest(fmt.Sprintf("%.4000s", err))
 	}

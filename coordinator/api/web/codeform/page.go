@@ -291,18 +291,25 @@ func choices(p *definition.Parameter, kind string, values []string) []choice {
 		}
 		all = append(all, choice{Title: title})
 	}
-	left := nonEmpty(values)
+	left := map[string]bool{}
+	for _, v := range values {
+		left[v] = v != ""
+	}
 	for _, o := range options {
-		chosen := slices.Contains(left, o.Value)
-		left = slices.DeleteFunc(left, func(v string) bool { return v == o.Value })
+		chosen := left[o.Value]
+		delete(left, o.Value)
 		title := o.Title
 		if title == "" {
 			title = o.Value
 		}
 		all = append(all, choice{o.Value, title, chosen})
 	}
-	for _, v := range left {
-		all = append(all, choice{v, v, true})
+	const maxOthers = 1000 // as many as a parameter can have options; they can be other spellings of these
+	most := len(all) + maxOthers
+	for _, v := range values {
+		if left[v] && len(all) < most {
+			all, left[v] = append(all, choice{v, v, true}), false
+		}
 	}
 	return all
 }
