@@ -35,7 +35,7 @@ func (a *Attempt) placeFolder(ctx context.Context, in *input) error {
 	if err != nil {
 		return placeFailure(ctx, in, err)
 	}
-	list, err := filelist.Parse([]byte(text.String()))
+	list, err := filelist.Parse(text.String())
 	if err != nil {
 		return failf(definition.ClassTransfer, "input %s: %v", in.Name, err)
 	}

@@ -1,9 +1,9 @@
 package attempts
 
 import (
-	"io"
+	"bufio"
+	"bytes"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/singleflight"
@@ -79,14 +79,11 @@ func readHashes(list string, open func(string) (*content.Reader, error)) (hashes
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(f)
-	if err != nil {
-		return nil, err
-	}
-	entries, err := filelist.Parse(text)
-	for _, e := range entries {
-		hashes = append(hashes, strings.Clone(e.SHA256))
+	lines := bufio.NewScanner(f) // the paths are not needed, and can be much larger
+	for lines.Scan() {
+		sum, _, _ := bytes.Cut(lines.Bytes(), []byte("  "))
+		hashes = append(hashes, string(sum))
 	}
 	slices.Sort(hashes)
-	return slices.Compact(hashes), err
+	return slices.Compact(hashes), lines.Err()
 }

@@ -62,7 +62,7 @@ func (s *Service) readStop(ctx context.Context, a Attempt, r siteapi.FailRequest
 		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	return &command.Stop{Manifest: manifest, Checkpoint: &command.Checkpoint{
-		Epoch: a.Epoch, Sha256: filelist.Hash(list.Text()), Size: list.Size(), Files: int64(list.Files()),
+		Epoch: a.Epoch, Sha256: list.Hash(), Size: list.Size(), Files: int64(list.Files()),
 	}}, nil
 }
 

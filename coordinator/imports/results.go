@@ -125,6 +125,6 @@ func (j *preparedJob) output(name string, files []*command.File) (*command.Outpu
 	if err != nil {
 		return nil, problemf("result %s: %v", name, err)
 	}
-	out.Collection, out.Sha256 = true, filelist.Hash(list.Text())
+	out.Collection, out.Sha256 = true, list.Hash()
 	return out, nil
 }

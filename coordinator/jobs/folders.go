@@ -1,13 +1,10 @@
 package jobs
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"path"
 	"slices"
-	"strings"
 
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
@@ -15,6 +12,7 @@ import (
 	"consort/coordinator/state"
 	"consort/shared/definition"
 	"consort/shared/filelist"
+	"consort/shared/meter"
 )
 
 // folderLists has the lists of the folders that a request brings or names, by their SHA-256.
@@ -39,9 +37,9 @@ func (lists folderLists) check() error {
 
 // add makes in the input for a list.
 func (lists folderLists) add(in *command.Input, list filelist.List) {
-	text, items := list.Text(), list.Items()
-	in.Sha256, in.Size = filelist.Hash(text), list.Size()
-	in.Folder = &command.Folder{ListSize: int64(len(text)), Files: int64(list.Files()), Items: int64(len(items))}
+	items := list.Items()
+	in.Sha256, in.Size = list.Hash(), list.Size()
+	in.Folder = &command.Folder{ListSize: int64(list.TextSize()), Files: int64(list.Files()), Items: int64(len(items))}
 	for _, item := range items {
 		in.Folder.LargestItem = max(in.Folder.LargestItem, item.Size())
 	}
@@ -93,8 +91,12 @@ func (s *Service) HoldImportedFolder(ctx context.Context, p auth.Principal, in *
 }
 
 func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelist.List) error {
-	text := list.Text()
-	stored, err := s.cfg.Files.Put(ctx, bytes.NewReader(text), int64(len(text)))
+	hold := meter.NewHold(ctx)
+	defer hold.Release()
+	if err := hold.Add(MemberMemory * len(list)); err != nil {
+		return err
+	}
+	stored, err := s.cfg.Files.Put(ctx, list.Reader(), int64(list.TextSize()))
 	if err != nil {
 		return fmt.Errorf("store the list of a folder: %w", err)
 	}
@@ -125,15 +127,13 @@ func (s *Service) holdFolder(ctx context.Context, p auth.Principal, list filelis
 func (s *Service) collectionInput(
 	ctx context.Context, j *Job, declared *definition.Input, out *command.Output, member string, lists folderLists,
 ) (*command.Input, error) {
-	var entries []filelist.Entry
-	err := s.eachMember(ctx, j, out.Id, func(f *command.File) error {
-		if member == "" || strings.HasPrefix(f.Path, member+"/") {
-			entries = append(entries, filelist.Entry{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
-		}
-		return nil
-	})
-	if err != nil || len(entries) == 0 {
+	members, err := s.readMembers(ctx, j, out.Id, member, meter.From(ctx).Take)
+	if err != nil || len(members) == 0 {
 		return nil, err
+	}
+	entries := make([]filelist.Entry, 0, len(members)+1)
+	for _, f := range members {
+		entries = append(entries, filelist.Entry{Path: f.Path, SHA256: f.Sha256, Size: f.Size})
 	}
 
 	in := resultFile(declared.Name, j.Id, out.Id, out.Id, "", 0, out.ContentType)
@@ -159,11 +159,11 @@ func (s *Service) collectionInput(
 }
 
 // FolderMemory returns about how many bytes the open tar file of a folder needs.
-func FolderMemory(f *command.Folder) int64 { return 4 * f.ListSize }
+func FolderMemory(f *command.Folder) int64 { return filelist.Memory(f.ListSize) }
 
 // openFolder opens an input that is a folder or a collection, as a tar file.
-func (s *Service) openFolder(j *Job, in *command.Input) (*File, error) {
-	list, err := s.FolderOf(j, in)
+func (s *Service) openFolder(ctx context.Context, j *Job, in *command.Input) (*File, error) {
+	list, err := s.FolderOf(ctx, j, in)
 	if err != nil {
 		return nil, err
 	}
@@ -179,18 +179,14 @@ func (s *Service) openFolder(j *Job, in *command.Input) (*File, error) {
 	}, nil
 }
 
-// FolderOf returns the list of an input that is a folder or a collection.
-func (s *Service) FolderOf(j *Job, in *command.Input) (filelist.List, error) {
+// FolderOf returns the list of an input that is a folder or a collection. The meter of ctx counts it.
+func (s *Service) FolderOf(ctx context.Context, j *Job, in *command.Input) (filelist.List, error) {
 	f, err := s.openFile(j, in.FileName, in.Sha256, in.Folder.ListSize, "")
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(f)
-	if err != nil {
-		return nil, err
-	}
-	list, err := filelist.Parse(text)
+	list, err := filelist.Read(ctx, f, in.Folder.ListSize)
 	if err != nil {
 		return nil, err
 	}

@@ -4,17 +4,19 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 	"sync"
 
 	"consort/coordinator/command"
 	"consort/coordinator/state"
+	"consort/shared/meter"
 	"consort/shared/uws"
 )
 
-// memberCacheFiles is how many files and folders the cache has, of all collections together.
-const memberCacheFiles = 200_000
+// memberCacheBytes limits the cache, for all collections together. A single one can be larger.
+const memberCacheBytes = 64 << 20
 
-// MemberMemory is about how many bytes a member of a Listing needs.
+// MemberMemory is about how many bytes a member of a Listing needs, without its path.
 const MemberMemory = 300
 
 // Members calls fn for every member of a collection, in the order of the manifest. Some can be folders.
@@ -41,15 +43,46 @@ func (s *Service) eachMember(ctx context.Context, j *Job, result string, fn func
 	})
 }
 
+// readMembers returns the members of a collection that are in a folder, or all for "". count gets their bytes before
+// they are held. It can wait, so it is not called during a view of the state.
+func (s *Service) readMembers(
+	ctx context.Context, j *Job, result, folder string, count func(bytes int) error,
+) (members []*command.File, err error) {
+	prefix := ""
+	if folder != "" {
+		prefix = folder + "/"
+	}
+	read := func(room int) (bytes int, err error) {
+		members = nil
+		err = s.eachMember(ctx, j, result, func(f *command.File) error {
+			if !strings.HasPrefix(f.Path, prefix) {
+				return nil
+			}
+			if bytes += MemberMemory + len(f.Path); bytes <= room {
+				members = append(members, f)
+			}
+			return nil
+		})
+		return bytes, err
+	}
+	bytes, err := read(meter.Free)
+	if err == nil {
+		err = count(bytes)
+	}
+	if err == nil && bytes > meter.Free {
+		_, err = read(bytes)
+	}
+	return members, err
+}
+
 // Listing has all members of a collection. It is shared, so it must not be changed.
 type Listing struct {
 	Files   []*command.File
 	Folders []string // those that are empty or match the output; they end in "/"
 	Root    string   // of a result that is one folder: its path, with which all other paths begin
 	byPath  map[string]*command.File
+	bytes   int
 }
-
-func (l *Listing) size() int { return len(l.Files) + len(l.Folders) }
 
 func (l *Listing) add(o *command.Output, f *command.File) {
 	if !f.IsFolder() {
@@ -70,15 +103,17 @@ func (s *Service) Listing(ctx context.Context, j *Job, o *command.Output) (*List
 		return l, nil
 	}
 
-	l := &Listing{byPath: make(map[string]*command.File, o.Files)}
-	err := s.Members(ctx, j, o, func(f *command.File) error {
-		l.add(o, f)
-		return nil
-	})
+	hold := meter.NewHold(ctx)
+	defer hold.Release() // the cache has its own limit
+	members, err := s.readMembers(ctx, j, o.Id, "", hold.Add)
 	if err != nil {
 		return nil, err
 	}
-	if l.size() > 0 { // otherwise the manifest was removed meanwhile
+	l := &Listing{byPath: make(map[string]*command.File, len(members)), bytes: hold.Bytes()}
+	for _, f := range members {
+		l.add(o, f)
+	}
+	if len(members) > 0 { // otherwise the manifest was removed meanwhile
 		s.members.put(key, l)
 	}
 	return l, nil
@@ -135,10 +170,10 @@ func (c *memberCache) put(key collection, l *Listing) {
 	if _, known := c.files[key]; known {
 		return
 	}
-	c.order, c.files[key], c.total = append(c.order, key), l, c.total+l.size()
-	for c.total > memberCacheFiles && len(c.order) > 1 {
+	c.order, c.files[key], c.total = append(c.order, key), l, c.total+l.bytes
+	for c.total > memberCacheBytes && len(c.order) > 1 {
 		oldest := c.order[0]
-		c.total -= c.files[oldest].size()
+		c.total -= c.files[oldest].bytes
 		delete(c.files, oldest)
 		c.order = c.order[1:]
 	}

@@ -58,7 +58,7 @@ func (s *Service) OpenResultFile(ctx context.Context, j *Job, o *command.Output,
 }
 
 // OpenInput opens the n-th (from 0) file given for an input; a folder as a tar file. The caller closes it.
-func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
+func (s *Service) OpenInput(ctx context.Context, j *Job, name string, n int) (*File, error) {
 	for _, in := range j.Spec.Inputs {
 		if in.Name != name {
 			continue
@@ -80,7 +80,7 @@ func (s *Service) OpenInput(j *Job, name string, n int) (*File, error) {
 			}
 		}
 		if n == 0 && in.Folder != nil {
-			return s.openFolder(j, in)
+			return s.openFolder(ctx, j, in)
 		}
 		if n == 0 {
 			return s.openFile(j, in.FileName, in.Sha256, in.Size, in.ContentType)

@@ -12,6 +12,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/state"
+	"consort/shared/meter"
 	"consort/shared/prov"
 	"consort/shared/uws"
 )
@@ -55,6 +56,11 @@ type retractionNote struct{ what, text string }
 // Verify checks the evidence for a job. It reads all files of the job, and compares their hashes with the state. It
 // also checks what sites signed, see verify_fragments.go.
 func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Report, error) {
+	manifest := meter.NewHold(ctx)
+	defer manifest.Release()
+	if err := s.countManifest(ctx, p, job, manifest); err != nil {
+		return nil, err
+	}
 	var e *evidence
 	err := s.view(ctx, func(v *state.View) error {
 		t, err := s.findJob(v, p, "job", job)
@@ -74,7 +80,7 @@ func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Re
 	}
 	e.checkFragments(r)
 	e.checkResults(r)
-	if err := s.checkFiles(ctx, r, e); err != nil {
+	if err := s.checkFiles(ctx, r, e, manifest); err != nil {
 		return nil, err
 	}
 	for _, n := range e.retractions {
@@ -86,6 +92,35 @@ func (s *Service) Verify(ctx context.Context, p auth.Principal, job string) (*Re
 		r.OK = r.OK && c.OK
 	}
 	return r, nil
+}
+
+// countManifest adds to a hold what Verify needs for the manifest of a job.
+func (s *Service) countManifest(ctx context.Context, p auth.Principal, job string, hold *meter.Hold) error {
+	const fileMemory = 500 // in all its forms, without its path
+	bytes := 0
+	err := s.view(ctx, func(v *state.View) error {
+		t, err := s.findJob(v, p, "job", job)
+		if err != nil {
+			return err
+		}
+		j, err := v.Job(t.name)
+		if err != nil {
+			return nil // readEvidence decides what that means
+		}
+		for part, err := range v.ManifestParts(j.Id, j.ResultsEpoch, 0) {
+			if err != nil {
+				return err
+			}
+			for _, f := range part.Files {
+				bytes += fileMemory + len(f.Path)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return hold.Add(bytes)
 }
 
 // findJob is findTarget for the id of a job.
@@ -236,8 +271,8 @@ type storedFile struct {
 	hidden    bool // the caller may not know the hash
 }
 
-// checkFiles compares the content of all files of the job with their hashes.
-func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error {
+// checkFiles compares the content of all files of the job with their hashes. It drops the manifest and its hold.
+func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence, manifest *meter.Hold) error {
 	if uws.Phase(e.job.Phase) == uws.Archived {
 		r.add("files", true, "they were deleted at the end of their retention; their hashes are kept")
 		return nil
@@ -282,19 +317,20 @@ func (s *Service) checkFiles(ctx context.Context, r *Report, e *evidence) error 
 		good := choose(f.hidden, "unchanged", "SHA-256 "+f.sha)
 		r.add(f.what+": content", problem == "", choose(problem == "", good, problem))
 	}
-	if err := s.checkFolderInputs(ctx, r, e); err != nil {
-		return err
-	}
-
-	if e.job.Results == nil {
-		return nil
-	}
-	for _, o := range e.job.Results.Outputs {
-		if err := s.checkResultFiles(ctx, r, "result "+o.Id, o, members[o.Id]); err != nil {
-			return err
+	var results Report
+	if e.job.Results != nil {
+		for _, o := range e.job.Results.Outputs {
+			if err := s.checkResultFiles(ctx, &results, "result "+o.Id, o, members[o.Id]); err != nil {
+				return err
+			}
 		}
 	}
-	return nil
+
+	e.parts = nil // the largest manifest and the largest folder do not fit together
+	manifest.Release()
+	err := s.checkFolderInputs(ctx, r, e)
+	r.Checks = append(r.Checks, results.Checks...)
+	return err
 }
 
 // checkFolderInputs checks the files of the inputs that are folders.
@@ -310,22 +346,30 @@ func (s *Service) checkFolderInputs(ctx context.Context, r *Report, e *evidence)
 			r.addUnsent(what, unsent[0].Stay)
 			continue
 		}
-		list, err := s.cfg.Jobs.FolderOf(e.job, in)
-		if err != nil {
-			r.add(what+": content", false, "their list cannot be read")
-			continue
-		}
-		var files []storedFile
-		for _, f := range list {
-			if f.SHA256 != "" {
-				files = append(files, storedFile{what: f.Path, sha: f.SHA256})
-			}
-		}
-		if err := s.checkResultFiles(ctx, r, what, &command.Output{Collection: true}, files); err != nil {
+		if err := s.checkFolderInput(ctx, r, what, e, in); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *Service) checkFolderInput(ctx context.Context, r *Report, what string, e *evidence, in *command.Input) error {
+	defer meter.From(ctx).Scope()()
+	list, err := s.cfg.Jobs.FolderOf(ctx, e.job, in)
+	if meter.Stopped(err) {
+		return err
+	}
+	if err != nil {
+		r.add(what+": content", false, "their list cannot be read")
+		return nil
+	}
+	files := make([]storedFile, 0, list.Files())
+	for _, f := range list {
+		if f.SHA256 != "" {
+			files = append(files, storedFile{what: f.Path, sha: f.SHA256})
+		}
+	}
+	return s.checkResultFiles(ctx, r, what, &command.Output{Collection: true}, files)
 }
 
 // maxNamedFiles limits how many damaged files of a collection are named.

@@ -41,7 +41,7 @@ func (c *rowChecker) check(ctx context.Context, rows []int, place func(n int) st
 	}
 	c.definition = c.published.Definition
 	for n, i := range rows {
-		if err := cmp.Or(ctx.Err(), counted.Err()); err != nil {
+		if err := cmp.Or(c.stopped, ctx.Err(), counted.Err()); err != nil {
 			return err
 		}
 		r := &c.plan.Rows[i]
@@ -70,6 +70,7 @@ func (c *rowChecker) placeOf(r *planRow, place, column string) string {
 }
 
 func (c *rowChecker) checkRow(ctx context.Context, r *planRow) ([]definition.Problem, error) {
+	defer meter.From(ctx).Scope()()
 	request, err := c.plan.request(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrInvalid, err)

@@ -18,8 +18,11 @@ import (
 	"consort/shared/usertext"
 )
 
-// maxProblems is how many problems one error names.
-const maxProblems = 20
+const (
+	maxProblems    = 20  // that one error names
+	enoughProblems = 500 // after which nothing more is read
+	maxKnownNames  = 50  // that a problem lists
+)
 
 // reader reads the names and values that a user has typed, and collects what is wrong with them.
 type reader struct {
@@ -34,6 +37,7 @@ type reader struct {
 	stopped  error // a limit, after which nothing more is read
 	problems []definition.Problem
 	more     int // problems that did not fit
+	found    int // all problems, also repeated ones
 }
 
 func (r *reader) add(place, text, why string) {
@@ -47,6 +51,9 @@ func (r *reader) addProblem(p definition.Problem) {
 		r.problems = append(r.problems, p)
 	default:
 		r.more++
+	}
+	if r.found++; r.found == enoughProblems {
+		r.stop(r.invalid("and at least "))
 	}
 }
 
@@ -72,15 +79,23 @@ func (r *reader) err() error {
 	if r.stopped != nil || len(r.problems) == 0 {
 		return r.stopped
 	}
-	problems := r.problems
+	return r.invalid("and ")
+}
+
+// invalid returns the error for the problems. The count of those that did not fit follows the given words.
+func (r *reader) invalid(beforeCount string) error {
+	problems := slices.Clone(r.problems)
 	if r.more > 0 {
-		problems = append(problems, definition.Problem{Name: "rows", Why: fmt.Sprint("and ", r.more, " more problems")})
+		problems = append(problems, definition.Problem{Name: "rows", Why: fmt.Sprint(beforeCount, r.more, " more problems")})
 	}
 	return &jobs.InvalidError{Problems: problems}
 }
 
 // name returns the declared name of a parameter, input or resource, or "" after a problem.
 func (r *reader) name(place, typed string) string {
+	if r.stopped != nil {
+		return ""
+	}
 	d, name := r.definition, usertext.Trim(command.Clip(typed, jobs.MaxParameterSize))
 	if p := d.Parameter(name); p != nil {
 		return p.Name
@@ -92,16 +107,15 @@ func (r *reader) name(place, typed string) string {
 		return kind.Field()
 	}
 
-	if len(r.problems) == maxProblems { // the message can be long
-		r.more++
-		return ""
-	}
 	var known []string
 	for _, p := range d.Parameters {
 		known = append(known, p.Name)
 	}
 	for _, in := range d.Inputs {
 		known = append(known, in.Name)
+	}
+	if len(known) > maxKnownNames {
+		known = append(known[:maxKnownNames], "…")
 	}
 	known = append(known, definition.ResourcePrefix+"memory and other resources")
 	if place == "" {
@@ -238,7 +252,7 @@ func (r *reader) folder(name string, members map[string]userapi.SweepFile) (item
 		return item{}, err
 	}
 
-	it := item{Text: name, SHA256: filelist.Hash(list.Text()), Size: list.Size(), IsFolder: true}
+	it := item{Text: name, SHA256: list.Hash(), Size: list.Size(), IsFolder: true}
 	if r.folders == nil {
 		r.folders = map[string]filelist.List{}
 	}

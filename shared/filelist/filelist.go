@@ -5,14 +5,17 @@ package filelist
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"consort/shared/ids"
+	"consort/shared/meter"
 )
 
 // MaxFiles limits the files of a list, and also its folders.
@@ -45,7 +48,8 @@ func New(entries []Entry) (List, error) {
 		if err := CheckPath(strings.TrimSuffix(e.Path, "/")); err != nil {
 			return nil, fmt.Errorf("%.200q: %w", e.Path, err)
 		}
-		if i > 0 && l[i-1].Path == e.Path || !IsFolder(e.Path) && len(l.Below(e.Path+"/")) > 0 {
+		isPrefix := i+1 < len(l) && strings.HasPrefix(l[i+1].Path, e.Path)
+		if isPrefix && (l[i+1].Path == e.Path || !IsFolder(e.Path) && len(l.Below(e.Path+"/")) > 0) {
 			return nil, fmt.Errorf("%.200q is there twice: %w", e.Path, ErrBadPath)
 		}
 	}
@@ -54,15 +58,39 @@ func New(entries []Entry) (List, error) {
 
 // Text returns the stored form: the sorted lines "<sha256>  <path>". For files, sha256sum prints the same.
 func (l List) Text() []byte {
+	text := make([]byte, l.TextSize())
+	_, _ = io.ReadFull(l.Reader(), text) // it has exactly these bytes
+	return text
+}
+
+// Reader returns Text without holding it in memory.
+func (l List) Reader() io.Reader {
 	lines := slices.Clone(l)
 	slices.SortFunc(lines, func(a, b Entry) int {
 		return cmp.Or(strings.Compare(a.SHA256, b.SHA256), strings.Compare(a.Path, b.Path))
 	})
-	text := make([]byte, 0, l.TextSize())
-	for _, e := range lines {
-		text = append(append(append(append(text, e.SHA256...), "  "...), e.Path...), '\n')
+	return &textReader{left: lines}
+}
+
+type textReader struct {
+	left []Entry
+	line bytes.Buffer
+}
+
+func (r *textReader) Read(p []byte) (int, error) {
+	for ; len(r.left) > 0 && r.line.Len() < len(p) && r.line.Len() < 32<<10; r.left = r.left[1:] {
+		for _, part := range [...]string{r.left[0].SHA256, "  ", r.left[0].Path, "\n"} {
+			r.line.WriteString(part)
+		}
 	}
-	return text
+	return r.line.Read(p)
+}
+
+// Hash returns the SHA-256 of Text.
+func (l List) Hash() string {
+	sum := sha256.New()
+	_, _ = io.Copy(sum, l.Reader()) // neither can fail
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // TextSize returns the length of Text.
@@ -79,17 +107,36 @@ func Hash(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Parse reads the stored form.
-func Parse(text []byte) (List, error) {
-	var entries []Entry
-	for line := range bytes.Lines(text) {
-		sum, path, _ := strings.Cut(strings.TrimSuffix(string(line), "\n"), "  ")
+// Parse reads the stored form. The entries share the memory of the text.
+func Parse(text string) (List, error) {
+	entries := slices.Grow([]Entry(nil), min(strings.Count(text, "\n"), 2*MaxFiles))
+	for line := range strings.Lines(text) {
+		sum, path, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "  ")
 		if IsFolder(path) && sum != "" || !IsFolder(path) && !ids.ValidSHA256(sum) {
 			return nil, errors.New("not a list of files")
 		}
 		entries = append(entries, Entry{Path: path, SHA256: sum})
 	}
 	return New(entries)
+}
+
+// Read is Parse for a text of a known size. The meter of ctx counts the list before it is read.
+func Read(ctx context.Context, r io.Reader, size int64) (List, error) {
+	if err := meter.From(ctx).Take(int(Memory(size))); err != nil {
+		return nil, err
+	}
+	var text strings.Builder
+	text.Grow(int(size))
+	if _, err := io.Copy(&text, r); err != nil {
+		return nil, err
+	}
+	return Parse(text.String())
+}
+
+// Memory returns at least the bytes that a list with a text of that size needs, together with its Tar.
+func Memory(textSize int64) int64 {
+	const shortestLine = int64(len("  a/\n"))
+	return textSize + entryMemory*min(textSize/shortestLine, 2*MaxFiles)
 }
 
 // Files returns the number of files.

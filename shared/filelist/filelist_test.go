@@ -12,6 +12,9 @@ import (
 	"testing/iotest"
 
 	"github.com/google/go-cmp/cmp"
+
+	"consort/shared/meter"
+	"consort/shared/testenv"
 )
 
 // listOf returns a list in which the content of each file is its path.
@@ -49,7 +52,7 @@ func TestItemsAndRoots(t *testing.T) {
 		if len(l.Items()) != c.items || l.Parent() != c.parent || l.Root() != c.root {
 			t.Errorf("%s: got %d items, parent %q and root %q, want %+v", c.paths, len(l.Items()), l.Parent(), l.Root(), c)
 		}
-		if again, err := Parse(l.Text()); err != nil || !bytes.Equal(again.Text(), l.Text()) {
+		if again, err := Parse(string(l.Text())); err != nil || !bytes.Equal(again.Text(), l.Text()) {
 			t.Errorf("%s: parsed as %v, %v, want the same list", c.paths, again, err)
 		}
 	}
@@ -143,5 +146,34 @@ func TestTarsOfOthers(t *testing.T) {
 		if !errors.Is(err, c.want) || err == nil && len(list) != 2 {
 			t.Errorf("%s: got %v, %v; want the error %v", name, list, err, c.want)
 		}
+	}
+}
+
+func TestLargeListIsHeldOnce(t *testing.T) {
+	var paths []string
+	for i := range 2000 {
+		paths = append(paths, fmt.Sprint(strings.Repeat(strings.Repeat("a", 240)+"/", 4), i))
+	}
+	list := listOf(t, paths...)
+	text := list.Text()
+	testenv.CheckAllocations(t, len(text)/5, func() {
+		if got, want := list.Hash(), Hash(text); got != want {
+			t.Errorf("hash: got %s, want %s", got, want)
+		}
+	})
+
+	queue := meter.NewQueue()
+	ctx, counted := queue.Begin(t.Context(), func() bool { return false })
+	defer counted.Close()
+	testenv.CheckAllocations(t, len(text)*6/5, func() {
+		if again, err := Read(ctx, bytes.NewReader(text), int64(len(text))); err != nil || len(again) != len(list) {
+			t.Errorf("got %d entries and %v, want %d", len(again), err, len(list))
+		}
+	})
+	if _, err := Read(ctx, iotest.ErrReader(io.ErrClosedPipe), meter.MaxMemory); !meter.Stopped(err) {
+		t.Errorf("a list without room: got %v, want a refusal before it is read", err)
+	}
+	if largest := Memory(MaxFiles * (2*(MaxPath+4) + 64)); largest > meter.MaxMemory {
+		t.Errorf("the largest list counts as %d bytes, want at most %d", largest, meter.MaxMemory)
 	}
 }

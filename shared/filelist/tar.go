@@ -44,7 +44,8 @@ type Tar struct {
 
 // NewTar returns the tar file of the entries below root, a path with "/" at its end or "". The caller closes it.
 func NewTar(entries []Entry, root string, open func(Entry) (File, error)) (*Tar, error) {
-	t := &Tar{root: root, starts: []int64{0}, open: open, current: -1}
+	t := &Tar{root: root, open: open, current: -1}
+	t.entries, t.starts = make([]Entry, 0, len(entries)), make([]int64, 1, len(entries)+1)
 	for _, e := range entries {
 		if e.Path == root {
 			continue

@@ -103,6 +103,18 @@ func (f *Form) Add(name, value string) {
 	f.Values[key] = append(f.Values[key], value)
 }
 
+// maxNames limits the different names in a form that was sent. The web form of a code has up to 11 for each of its
+// 1,000 parameters, and about as many for each of its 1,000 inputs.
+const maxNames = 25_000
+
+// addSent is Add for a field of a request.
+func (f *Form) addSent(name, value string) error {
+	if f.Add(name, value); len(f.Values) > maxNames {
+		return httperror.TooLarge(fmt.Sprintf("the form has too many different fields; the limit is %d", maxNames))
+	}
+	return nil
+}
+
 // Names returns the names of the values, sorted.
 func (f *Form) Names() []string { return slices.Sorted(maps.Keys(f.Values)) }
 
@@ -214,7 +226,9 @@ func parseURLEncoded(c *fiber.Ctx, limits Limits) (*Form, error) {
 	}
 	f := limits.emptyForm()
 	for name, value := range pairs.All() {
-		f.Add(name, value)
+		if err := f.addSent(name, value); err != nil {
+			return nil, err
+		}
 	}
 	parts := &formReader{form: f, limits: limits}
 	return f, parts.resolveUploads(Context(c))
@@ -239,7 +253,9 @@ func (p *formReader) resolveUploads(ctx context.Context) error {
 		}
 		part, local := strings.CutPrefix(from, "param:")
 		if !local {
-			p.form.Add(name, from)
+			if err := p.form.addSent(name, from); err != nil {
+				return err
+			}
 			continue
 		}
 		if err := p.assignPart(ctx, name, part); err != nil {

@@ -156,9 +156,8 @@ func (p *formReader) readField(name string, part *multipart.Part) error {
 	if err := checkParameter(name, string(value), int(p.limits.Value)); err != nil {
 		return err
 	}
-	p.form.Add(name, string(value))
 	p.fieldBytes += len(name) + len(value)
-	return nil
+	return p.form.addSent(name, string(value))
 }
 
 // storeFile puts a file into the store and adds it to the form.
@@ -249,7 +248,7 @@ func (p *formReader) storeFolder(ctx context.Context, upload jobs.Upload, source
 		return httperror.BadRequest(about + ": there are data after the end of the tar file")
 	}
 	upload.Folder, upload.ContentType = list, ""
-	upload.Content = content.File{SHA256: filelist.Hash(list.Text()), Size: list.Size()}
+	upload.Content = content.File{SHA256: list.Hash(), Size: list.Size()}
 	p.form.Files = append(p.form.Files, upload)
 	return nil
 }

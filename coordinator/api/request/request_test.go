@@ -382,3 +382,15 @@ func TestJSONProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestNamesOfAFormAreLimited(t *testing.T) {
+	var body strings.Builder
+	for i := range maxNames {
+		fmt.Fprintf(&body, "%x=1&", i)
+	}
+	for last, want := range map[string]int{"0=2": http.StatusOK, "other=1": http.StatusRequestEntityTooLarge} {
+		if _, err := parse(t, nil, FormLimits(), urlencodedType, strings.NewReader(body.String()+last)); status(err) != want {
+			t.Errorf("with %s: got %v, want status %d", last, err, want)
+		}
+	}
+}

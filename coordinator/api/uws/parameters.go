@@ -56,7 +56,7 @@ func (h *Handlers) getParameter(c *fiber.Ctx) error {
 		return err
 	}
 	open := func() (*jobs.File, error) {
-		f, err := h.Jobs.OpenInput(j, name, n)
+		f, err := h.Jobs.OpenInput(request.Context(c), j, name, n)
 		if err == nil {
 			h.linkProvenance(c, prov.InputID(&prov.Input{
 				SHA256: in.Sha256, Upload: in.Upload, URL: in.Url, Job: in.FromJob, Result: in.FromResult,

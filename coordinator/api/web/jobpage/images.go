@@ -78,7 +78,7 @@ func (h *Handlers) openShown(c *fiber.Ctx) (j *jobs.Job, f *jobs.File, err error
 	}
 	switch o := j.Output(c.Query("result")); {
 	case c.Query("input") != "":
-		f, err = h.Jobs.OpenInput(j, c.Query("input"), 0)
+		f, err = h.Jobs.OpenInput(request.Context(c), j, c.Query("input"), 0)
 	case o == nil:
 		err = httperror.NotFound("the job has no such file")
 	case c.Query("path") != "":

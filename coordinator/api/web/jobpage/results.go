@@ -373,7 +373,7 @@ func (v *jobView) mainInput(ctx context.Context, until time.Time, d *jobData) *j
 		if in.Sha256 == "" || in.Folder != nil || in.Stayed || declared == nil || declared.Usage != "Main" {
 			continue
 		}
-		f, err := v.Jobs.OpenInput(d.Job, in.Name, 0)
+		f, err := v.Jobs.OpenInput(ctx, d.Job, in.Name, 0)
 		fileURL := v.path("rest", d.Job.Job.Definition, d.Id, "parameters", in.Name)
 		file := resultView{Element: "input-" + in.Name}
 		file.Preview = v.preview(ctx, until, f, err, fewRows, fileURL, url.Values{"input": {in.Name}})
