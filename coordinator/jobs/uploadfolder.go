@@ -65,11 +65,7 @@ func (u *Uploads) PutFolder(
 	if u.listed += len(list); u.listed > maxListed {
 		return nil, errTooManyListed
 	}
-	if err := counted.Take(list.TextSize()); err != nil {
-		return nil, err
-	}
-	text := list.Text()
-	return list, u.count(content.File{SHA256: filelist.Hash(text), Size: list.Size() + int64(len(text))})
+	return list, u.count(content.File{SHA256: list.Hash(), Size: list.Size() + int64(list.TextSize())})
 }
 
 // tarSource marks the errors of a file in a tar file, which the client caused.
