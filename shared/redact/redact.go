@@ -2,8 +2,7 @@
 package redact
 
 import (
-	"net/url"
-	"slices"
+	"encoding/hex"
 	"strings"
 	"unicode/utf8"
 
@@ -18,19 +17,55 @@ const (
 )
 
 // Secrets are the texts that messages must not have. The zero value has none.
-type Secrets struct{ texts []string }
+type Secrets struct {
+	literal []string
+	decoded []string // see decode
+}
 
-// Add adds secrets, also as a URL spells them. It leaves out those that are so short that they may be ordinary words.
+// Add adds secrets, in all spellings that a URL has for them. It leaves out those that are so short that they may be
+// ordinary words.
 func (s *Secrets) Add(secrets ...string) {
 	for _, secret := range secrets {
-		if len(secret) >= minSecret {
-			s.addSpellings(secret)
-		}
+		s.add(secret, minSecret)
 	}
 }
 
-func (s *Secrets) addSpellings(text string) {
-	s.texts = append(s.texts, slices.Compact([]string{text, url.PathEscape(text), url.QueryEscape(text)})...)
+func (s *Secrets) add(secret string, shortest int) {
+	if len(secret) >= shortest {
+		s.literal = append(s.literal, secret)
+	}
+	if plain, _ := decode(secret); len(plain) >= shortest {
+		s.decoded = append(s.decoded, plain)
+	}
+}
+
+// decode returns a text without percent-escapes, also repeated ones, and with a blank for each "+". Servers escape
+// different characters. starts has the place in the text of each byte of the result, and of its end.
+func decode(text string) (plain string, starts []int) {
+	escapedAt := func(i int) (byte, bool) {
+		b, err := hex.DecodeString(text[i:min(i+2, len(text))])
+		if err != nil || len(b) == 0 {
+			return 0, false
+		}
+		return b[0], true
+	}
+	var bytes []byte
+	for i := 0; i < len(text); {
+		b := text[i]
+		starts = append(starts, i)
+		for i++; b == '%'; i += 2 {
+			escaped, isEscape := escapedAt(i)
+			if !isEscape {
+				break
+			}
+			b = escaped
+		}
+		if b == '+' {
+			b = ' '
+		}
+		bytes = append(bytes, b)
+	}
+	return string(bytes), append(starts, len(text))
 }
 
 // AddKeys adds the values that prov.PublicURL removes from an address. A short one is found only after its name.
@@ -44,9 +79,8 @@ func (s *Secrets) AddKeys(address string) {
 			continue
 		}
 		_, value, _ := strings.Cut(pair, "=")
-		plain, _ := url.PathUnescape(value) // empty if it is malformed
-		if s.Add(slices.Compact([]string{value, plain})...); len(value) < minSecret {
-			s.addSpellings(pair)
+		if s.Add(value); len(value) < minSecret {
+			s.add(pair, 0)
 		}
 	}
 }
@@ -54,22 +88,14 @@ func (s *Secrets) AddKeys(address string) {
 // Remove returns a message with "…" in place of each secret. It does not get longer.
 func (s *Secrets) Remove(message string) string {
 	hidden := make([]bool, len(message)) // secrets may overlap, so all are found before any is replaced
-	for _, secret := range s.texts {
-		start := secret[:min(len(secret), minStart)]
-		for at := 0; ; at++ {
-			next := strings.Index(message[at:], start)
-			if next < 0 {
-				break
-			}
-			at += next
-			for i := 0; at+i < len(message); i++ {
-				if (i >= len(secret) || message[at+i] != secret[i]) && utf8.RuneStart(message[at+i]) {
-					break
-				}
-				hidden[at+i] = true
-			}
+	hide := func(from, to int) {
+		for i := from; i < to; i++ {
+			hidden[i] = true
 		}
 	}
+	find(message, s.literal, hide)
+	plain, starts := decode(message)
+	find(plain, s.decoded, func(from, to int) { hide(starts[from], starts[to]) })
 
 	var b strings.Builder
 	for i := range hidden {
@@ -80,4 +106,23 @@ func (s *Secrets) Remove(message string) string {
 		}
 	}
 	return b.String()
+}
+
+// find calls found for each place that has a secret, or the beginning of a long one.
+func find(message string, secrets []string, found func(from, to int)) {
+	for _, secret := range secrets {
+		start := secret[:min(len(secret), minStart)]
+		for at := 0; ; at++ {
+			next := strings.Index(message[at:], start)
+			if next < 0 {
+				break
+			}
+			at += next
+			n := len(start)
+			for at+n < len(message) && (n < len(secret) && message[at+n] == secret[n] || !utf8.RuneStart(message[at+n])) {
+				n++
+			}
+			found(at, at+n)
+		}
+	}
 }

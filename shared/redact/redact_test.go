@@ -8,6 +8,8 @@ func TestKeys(t *testing.T) {
 		{"?sig=abcdef#access_token=abcdefgh", "abcdefgh or abcdef", "… or …"},
 		{"?token=0123456789abcdefghij", `cut: "0123456789abcdefgh"`, `cut: "…"`},
 		{"?key=1&pass=", "exit status 1 for /a?key=1&pass=", "exit status 1 for /a?…&pass="},
+		{"?token=a%2Bb%2Fcdef%3D", "/gone/a%2bb/cdef%3D/x", "/gone/…/x"},
+		{"?token=a+bcdef", "a%20bcdef, a bcdef, 100%a+bcdef", "…, …, 100%…"},
 		{"/token=abcdef", "é abcdef", "é abcdef"},
 	} {
 		var s Secrets
