@@ -14,6 +14,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
+	"consort/coordinator/command"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
 )
@@ -31,6 +32,9 @@ func (s *Server) sendError(c *fiber.Ctx, err error) error {
 		c.Context().SetConnectionClose() // the rest of the body is not parsed
 	}
 	drainBeforeClose(c)
+	if len(f.Message) > httperror.MaxMessage {
+		f.Message = command.Clip(f.Message, httperror.MaxMessage) + "… (the rest of this message is left out)"
+	}
 
 	c.Response().ResetBody()
 	c.Response().Header.Del(fiber.HeaderContentDisposition)

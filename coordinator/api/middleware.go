@@ -61,6 +61,7 @@ func (s *Server) handleRequest(c *fiber.Ctx) error {
 		if err := s.sendError(c, err); err != nil {
 			return err
 		}
+		_ = response.MoveToDisk(c) // else it stays in memory
 	}
 	s.logRequest(c, time.Since(begun))
 	return nil

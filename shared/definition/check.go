@@ -221,9 +221,15 @@ func (p *Parameter) emptyIsValue(check valueCheck) bool {
 	return err == nil
 }
 
+// maxWhy limits the reason of a problem, in bytes.
+const maxWhy = 2000
+
 func (p *Parameter) problem(given, why string) Problem {
 	if p.Secret {
 		given = ""
+	}
+	if len(why) > maxWhy { // it can quote the definition
+		why = strings.ToValidUTF8(why[:maxWhy], "") + "…"
 	}
 	return Problem{Name: p.Name, Value: clip(given), Why: why}
 }

@@ -30,6 +30,17 @@ func TestEffortIsLimited(t *testing.T) {
 	}
 }
 
+func TestReasonsAreShort(t *testing.T) {
+	p := &Parameter{Name: "o", Type: String, Multiplicity: Multiplicity{Min: 1, Max: 1}}
+	for i := range 50 {
+		p.Options = append(p.Options, Option{Value: fmt.Sprint(i, strings.Repeat("<", 15_000))})
+	}
+	_, problems := (&Definition{Format: Format}).CheckOne(p, []string{"z"})
+	if len(problems) != 1 || len(problems[0].Why) > maxWhy+len("…") {
+		t.Errorf("got %d problems with %d bytes, want one short one", len(problems), len(fmt.Sprint(problems)))
+	}
+}
+
 func TestManyWrongValuesAreCheap(t *testing.T) {
 	var options []string
 	for i := range 300 {

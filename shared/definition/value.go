@@ -349,7 +349,7 @@ func (p *Parameter) hasOption(v string) bool {
 func (p *Parameter) optionList() string {
 	var names []string
 	for _, o := range p.Options[:min(len(p.Options), maxListedNames)] {
-		names = append(names, o.Value)
+		names = append(names, clip(o.Value))
 	}
 	if more := len(p.Options) - len(names); more > 0 {
 		names = append(names, fmt.Sprint("and ", more, " more"))

@@ -11,7 +11,7 @@ import (
 )
 
 // largeAnswer is the size in bytes above which an answer does not wait for its client in memory.
-const largeAnswer = 256 << 10
+const largeAnswer = 64 << 10
 
 // MoveToDisk moves a large answer that a handler has made in memory into a spool. If the disk has no room for that, the
 // answer stays in memory. But if the user has too much there, a request that changes nothing fails with meter.ErrBusy.
