@@ -15,13 +15,13 @@ import (
 // maxCached limits the memory of the cache, in bytes.
 const maxCached = 256 << 20
 
-// memoryOf returns about how many bytes the sheet of a sweep needs.
+// memoryOf returns about how many bytes the sheet of a sweep needs, without the values and results of its jobs.
 func memoryOf(plan *command.File, rows, withJobs int) int {
 	const least = 1 << 20 // as which a small sweep counts, so that the cache's list stays short
-	return max(least, int(plan.GetSize())+100*rows+700*withJobs)
+	return max(least, int(plan.GetSize())+100*rows+400*withJobs)
 }
 
-// Memory returns about how many bytes a sweep with its rows needs.
+// Memory returns about how many bytes a sweep with its rows needs, without their results.
 func Memory(r *state.Sweep) int {
 	return memoryOf(r.Plan, int(r.Rows), int(r.Rows)-int(r.WithoutJob()))
 }
@@ -38,6 +38,7 @@ type cachedSweep struct {
 
 	// These have the generations of outline and sheet, for callers that must not wait for mu.
 	outlined, sheeted atomic.Uint64
+	resultMemory      atomic.Int64 // of sheet; only its jobs show it
 
 	mu      sync.Mutex
 	outline *outline
@@ -55,7 +56,7 @@ func (c *cache) entry(id string, size int) *cachedSweep {
 		e = c.entries[i]
 		c.entries = slices.Delete(c.entries, i, i+1)
 	}
-	e.size, c.entries = size, append(c.entries, e)
+	e.size, c.entries = size+int(e.resultMemory.Load()), append(c.entries, e)
 
 	total := 0
 	for i, other := range slices.Backward(c.entries) {
@@ -121,6 +122,7 @@ func (s *Service) sheet(id string) (sheet *Sheet, err error) {
 			}
 		}
 		e.sheet = sheet
+		e.resultMemory.Store(int64(sheet.resultMemory))
 		e.sheeted.Store(sheet.Record.Generation)
 		return nil
 	})

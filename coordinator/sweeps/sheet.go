@@ -25,6 +25,7 @@ type Sheet struct {
 	returned      []returnedColumn
 	coreSeconds   float64
 	destructionUs int64
+	resultMemory  int // bytes of the values and results of all rows
 
 	// These are computed once, when they are needed.
 	failures      func() []failure
@@ -59,6 +60,9 @@ func (r *Row) HasFailed() bool {
 	return r.Phase == uws.Error || r.Phase == uws.Aborted || r.Phase == uws.Held
 }
 
+// resultMemory returns about how many bytes the values and results of a row need.
+func (r *Row) resultMemory() int { return 200*len(r.Values) + 300*len(r.Results) }
+
 var rowWithoutJob = &Row{Phase: uws.Queued}
 
 // Row returns the state of a row. It never shows an outdated job.
@@ -80,7 +84,7 @@ func (s *Sheet) refreshed(v *state.View, o *outline) (*Sheet, error) {
 	next := &Sheet{outline: o, rows: make([]*Row, o.Len())}
 	if s != nil {
 		copy(next.rows, s.rows)
-		next.changed, next.coreSeconds = s.changed, s.coreSeconds
+		next.changed, next.coreSeconds, next.resultMemory = s.changed, s.coreSeconds, s.resultMemory
 	}
 	if s == nil || s.plan != o.plan {
 		next.changed = o.plan.changedNames()
@@ -102,6 +106,7 @@ func (s *Sheet) readChangedRows(v *state.View) error {
 	for i, stored := range s.stored {
 		if old := cmp.Or(s.rows[i], rowWithoutJob); old.stored != stored {
 			changed, s.coreSeconds = append(changed, stored), s.coreSeconds-old.CoreSeconds
+			s.resultMemory -= old.resultMemory()
 		}
 	}
 	byJob := slices.Clone(changed)
@@ -121,6 +126,7 @@ func (s *Sheet) readChangedRows(v *state.View) error {
 	for _, stored := range changed { // the order of the rows gives that of the columns
 		row := s.rows[stored.Index]
 		s.coreSeconds += row.CoreSeconds
+		s.resultMemory += row.resultMemory()
 		s.addReturned(row.Values)
 	}
 	return nil
