@@ -204,10 +204,16 @@ func TestCheckpoints(t *testing.T) {
 		}
 
 		w.consort("job", "rm", "--yes", dies.ID) // its outputs may still arrive
-		before := usedBytes()
+		before, logs := usedBytes(), 0
+		for _, attempt := range []string{"1", "2", "3", "4"} {
+			for _, stream := range []string{"stdout", "stderr"} {
+				logs += len(w.mustGet("/api/v1/jobs/" + crashes.ID + "/logs/" + stream + "?attempt=" + attempt))
+			}
+		}
 		w.consort("job", "rm", "--yes", crashes.ID)
-		if freed := before - usedBytes(); freed != 2 {
-			t.Errorf("the deletion of a held job has freed %d bytes of the quota, want the 2 of its checkpoint", freed)
+		if freed := before - usedBytes(); freed != int64(2+logs) {
+			t.Errorf("the deletion of a held job has freed %d bytes of the quota, want the 2 of its checkpoint and the %d of "+
+				"its logs", freed, logs)
 		}
 	})
 }
