@@ -165,7 +165,7 @@ func TestLargeListIsHeldOnce(t *testing.T) {
 	queue := meter.NewQueue()
 	ctx, counted := queue.Begin(t.Context(), func() bool { return false })
 	defer counted.Close()
-	testenv.CheckAllocations(t, len(text)*6/5, func() {
+	testenv.CheckAllocations(t, len(text)*3/2, func() { // less than two copies, also with the race detector
 		if again, err := Read(ctx, bytes.NewReader(text), int64(len(text))); err != nil || len(again) != len(list) {
 			t.Errorf("got %d entries and %v, want %d", len(again), err, len(list))
 		}
