@@ -174,7 +174,7 @@ func (g *Guard) checkBasic(ctx context.Context, user, password, client string, n
 		return g.principalOf(token, now)
 	case tokenForm.MatchString(password):
 		// An application sends the names of its own users, which can be those of other people here. So its unknown token
-		// has counters of its own, and delays nobody's login.
+		// has counters of its own, and does not delay their logins.
 		g = &Guard{cfg: g.cfg, accounts: g.accounts, passwords: g.tokenLike}
 	}
 	return g.CheckPassword(ctx, user, password, client, now)

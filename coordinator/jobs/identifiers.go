@@ -31,7 +31,7 @@ func fetchedInput(declared *definition.Input, ref definition.Reference) ([]*comm
 	return files, nil
 }
 
-// identifierMark stands for any identifier in the URL of an input.
+// identifierMark is a placeholder for the identifier in the URL of an input.
 const identifierMark = "consort-identifier"
 
 // IdentifierOf returns the identifier for which an input has a stored URL, or "" if there is none.

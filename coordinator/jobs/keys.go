@@ -35,7 +35,7 @@ func (j *Job) takeKeys() {
 }
 
 // InputURL returns the URL of one of j.Spec.Inputs, for a new job of p that has it as the input declared. If p may not use
-// its key, the URL lacks it, and the error tells p what to do.
+// its key, the URL lacks it, and the error says what p can do.
 func (s *Service) InputURL(p auth.Principal, j *Job, in *command.Input, declared *definition.Input) (string, error) {
 	for i, keyed := range j.keyedURLs {
 		switch {

@@ -34,7 +34,7 @@ type LogWindow struct {
 // Next returns the offset of the next piece.
 func (w *LogWindow) Next() int64 { return w.From + int64(len(w.Data)) }
 
-// NewestAttempt stands for the epoch of a job's newest attempt.
+// NewestAttempt is the epoch that selects a job's newest attempt.
 const NewestAttempt = 0
 
 // ReadLog returns a piece of stdout or stderr of the attempt with an epoch, from offset on. While the job runs, it

@@ -38,7 +38,7 @@ func (t *tx) grantSites(c *command.GrantSites) *command.Result {
 	for _, site := range decided {
 		switch {
 		case c.ByOperator || slices.Contains(before, site) == slices.Contains(rule.Sites, site):
-		case t.principal == command.PrincipalLeader: // the migration must go on
+		case t.principal == command.PrincipalLeader: // the migration must continue
 			return new(command.Result)
 		default:
 			return refuse(command.Result_STOPPED,

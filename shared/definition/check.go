@@ -33,7 +33,7 @@ func (p Problem) Error() string {
 // maxWrong is how many wrong values of one parameter or input are reported, and how many unknown names.
 const maxWrong = 10
 
-// unchecked returns the problem that stands for the values after the last reported one.
+// unchecked returns one problem for all values after the last reported one.
 func unchecked(name string, count int) Problem {
 	return Problem{Name: name, Why: fmt.Sprintf("and %d more values, which were not checked", count)}
 }

@@ -66,7 +66,7 @@ type Schema struct {
 	check check
 }
 
-// countParts is the vocabulary by which the library tells each part of a schema that it compiles.
+// countParts is the vocabulary by which the library reports each part of a schema that it compiles.
 const countParts = "urn:consort:parts"
 
 // Compile reads the schema of an input. files are those of the definition, which are all that "$ref" can name. Its

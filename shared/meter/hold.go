@@ -37,7 +37,7 @@ func (h *Hold) Add(bytes int) error {
 	return h.err
 }
 
-// Peak returns a function for memory that is used again, as for one row after another. It is told how many bytes are
+// Peak returns a function for memory that is used again, as for one row after another. It gets how many bytes are
 // needed now, and adds what exceeds the most so far.
 func (h *Hold) Peak() func(bytes int) error {
 	most := 0
@@ -51,7 +51,7 @@ func (h *Hold) Peak() func(bytes int) error {
 	}
 }
 
-// Err returns why the step must stop: the error of an Add, of the context, or of Meter.Err. So a caller can tell these
+// Err returns why the step must stop: the error of an Add, of the context, or of Meter.Err. That separates these
 // from the errors of its input.
 func (h *Hold) Err() error {
 	if h == nil {

@@ -82,7 +82,7 @@ func (f *fitsFile) nextHDU() (*fits.Header, error) {
 	return h, err
 }
 
-// ReadFITSHeader is fits.ReadHeader that tells need how much memory the cards have so far.
+// ReadFITSHeader is fits.ReadHeader, but calls need with the memory of the cards so far.
 func ReadFITSHeader(in io.Reader, limit int64, need func(bytes int) error) (*fits.Header, error) {
 	return fits.ReadHeader(&headerReader{in: in, need: need}, limit)
 }

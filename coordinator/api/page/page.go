@@ -137,7 +137,7 @@ func (b *countedBuffer) Write(p []byte) (int, error) {
 	if need := len(b.text) + len(p); need > cap(b.text) {
 		size := max(need, 2*cap(b.text), 16<<10)
 		if size > smallPageMemory {
-			if err := b.counted.Take(size); err != nil { // the earlier buffers stand for its compressed copy
+			if err := b.counted.Take(size); err != nil { // the earlier buffers still count, for its compressed copy
 				return 0, err
 			}
 		}
