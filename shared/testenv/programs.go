@@ -65,6 +65,9 @@ func programsIn(dir string) Programs {
 	return Programs{Consort: filepath.Join(dir, "consort"), Agent: filepath.Join(dir, "consort-agent")}
 }
 
+// BuiltVariable is set for a test process that takes the programs which its parent has built.
+const BuiltVariable = "CONSORT_TEST_BUILT"
+
 // builds has a func() error for each folder that this process has asked for.
 var builds sync.Map
 
@@ -72,6 +75,9 @@ var builds sync.Map
 func buildOnce(t testing.TB, name string, build func(dir string) error) Programs {
 	t.Helper()
 	dir := RepositoryPath(fmt.Sprintf(".cache/test-programs-%d/%s", os.Getuid(), name)) // root and a user take turns
+	if os.Getenv(BuiltVariable) != "" {
+		return programsIn(dir)
+	}
 	once, _ := builds.LoadOrStore(dir, sync.OnceValue(func() error { return withLock(dir, build) }))
 	if err := once.(func() error)(); err != nil {
 		t.Fatalf("build the programs: %v", err)

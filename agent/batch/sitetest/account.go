@@ -59,10 +59,16 @@ func AsAccount(t *testing.T, system System, o Options, test func(*testing.T, *Si
 	words := slices.Concat(s.EnterAsAccount(), []string{childVariable + "=1", program}, childFlags(t))
 	child := exec.Command(words[0], words[1:]...)
 	child.ExtraFiles = []*os.File{theirs}
+	runChild(t, child, "as "+Account)
+}
+
+// runChild runs the test program again, and fails the test unless it has passed there.
+func runChild(t *testing.T, child *exec.Cmd, how string) {
+	t.Helper()
 	out, err := child.CombinedOutput()
 	t.Log(strings.ReplaceAll("\n"+string(out), "\n", "\n| ")) // so that go test does not count these lines
 	if err != nil || !strings.Contains(string(out), "--- PASS: "+t.Name()+" ") {
-		t.Errorf("the test did not pass as %s: %v", Account, err)
+		t.Errorf("the test did not pass %s: %v", how, err)
 	}
 }
 

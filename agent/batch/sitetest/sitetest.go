@@ -39,6 +39,7 @@ var (
 type Options struct {
 	Settings []string // of the script, such as "CPUS=16"
 	Enter    []string // beginning of a command line that runs the rest in another network, such as Hosts.Enter
+	Daemons  []string // beginning of the command line that starts the daemons, such as SharedFS.Enter
 }
 
 // Site is a running batch system. Its methods fail the test if something goes wrong.
@@ -65,7 +66,8 @@ func Start(t testing.TB, system System, o Options) *Site {
 
 	port := fmt.Sprint(reservePorts(t))
 	s := &Site{Dir: dir, t: t}
-	s.up = slices.Concat([]string{"env"}, o.Settings, []string{script(system.Name + "-up"), dir, "t" + port, port})
+	s.up = slices.Concat(o.Daemons, []string{"env"}, o.Settings,
+		[]string{script(system.Name + "-up"), dir, "t" + port, port})
 	s.admin = s.execute
 	if len(o.Enter) == 0 && system.OwnNetwork {
 		o.Enter = newNetwork(t)

@@ -18,6 +18,7 @@ type Options struct {
 	GPUs         int      // of each node. They are simulated
 	NoAccounting bool     // saves some seconds
 	Lines        []string // further lines of slurm.conf
+	Daemons      []string // as in sitetest.Options
 }
 
 // Cluster is a running Slurm cluster. It has the partitions main, in which a job can run for an hour, and low, without a
@@ -49,7 +50,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		settings = append(settings, "ACCT=0")
 	}
 
-	site := sitetest.Start(t, sitetest.Slurm, sitetest.Options{Settings: settings})
+	site := sitetest.Start(t, sitetest.Slurm, sitetest.Options{Settings: settings, Daemons: o.Daemons})
 	return &Cluster{site, filepath.Join(site.Dir, "etc/slurm.conf")}
 }
 
