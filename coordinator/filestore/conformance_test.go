@@ -16,6 +16,7 @@ import (
 
 // TestConformance checks each filestore.Store in a cluster of three, as users and sites see it.
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	for name, with := range map[string]func(*testing.T, int, func(*world), ...option){"local": withLocal, "s3": withS3} {
 		t.Run(name, func(t *testing.T) {
 			with(t, 3, func(w *world) {

@@ -13,6 +13,18 @@ import (
 	"consort/shared/userapi"
 )
 
+// TestMinIO uploads, downloads, counts and deletes objects. It runs next to TestConformance, as both mostly wait.
+func TestMinIO(t *testing.T) {
+	t.Parallel()
+	w := newBucketWorld(t, testenv.NewMinIO(t), 3)
+	inParts, empty := w.upload(0, random(17<<20)), w.upload(0, nil)
+	everyNodeReadsEveryFile(w)
+	w.settle(inParts, empty)
+	w.wantReadable(1, inParts, empty)
+	w.waitCount("all files are safe", func(c *userapi.Files) bool { return c.Total > 0 && len(c.Examples) == 0 })
+	deletedFilesGo(w)
+}
+
 func TestObjectStoreIsAway(t *testing.T) {
 	withS3(t, 1, func(w *world) {
 		f := w.upload(0, random(17<<20)) // in two parts

@@ -70,12 +70,15 @@ func withLocal(t *testing.T, size int, test func(*world), options ...option) {
 
 // withS3 runs a test with a real object store, and so in real time. A slow machine must not cause elections.
 func withS3(t *testing.T, size int, test func(*world), options ...option) {
-	server := testenv.NewS3Server(t)
+	test(newBucketWorld(t, testenv.NewS3Server(t), size, options...))
+}
+
+func newBucketWorld(t *testing.T, server *testenv.S3Server, size int, options ...option) *world {
 	w := newWorld(t, size, append(options, inBucket(server), func(c *coordinator.Config) {
 		c.FileGrace, c.Cluster.ElectionTimeout = 6*time.Second, config.Duration(3*time.Second)
 	})...)
 	w.bucket = server
-	test(w)
+	return w
 }
 
 func inBucket(server *testenv.S3Server) option {

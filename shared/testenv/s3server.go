@@ -1,7 +1,9 @@
 package testenv
 
 import (
-	"net"
+	"cmp"
+	"errors"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,21 +18,28 @@ const (
 	s3Secret    = "a/secret+for/tests"
 )
 
-// S3Server is a real S3 server on this machine: versitygw, which serves a folder.
+// S3Server is a real S3 server on this machine: versitygw, which serves a folder, or MinIO.
 type S3Server struct {
 	URL        string
-	Folder     string // has the objects of the bucket as files
+	Folder     string // has the objects of the bucket: as files, or with MinIO as folders
 	SecretFile string
 
 	t       testing.TB
 	address string
+	isMinIO bool
 	cmd     *exec.Cmd // nil while it is stopped
 }
 
-// NewS3Server starts an S3Server.
-func NewS3Server(t testing.TB) *S3Server {
+// NewS3Server starts versitygw.
+func NewS3Server(t testing.TB) *S3Server { return newS3Server(t, false) }
+
+// NewMinIO starts MinIO, from the conda environment that .ci/run creates.
+func NewMinIO(t testing.TB) *S3Server { return newS3Server(t, true) }
+
+func newS3Server(t testing.TB, isMinIO bool) *S3Server {
 	t.Helper()
 	s := &S3Server{t: t, Folder: filepath.Join(t.TempDir(), S3Bucket), SecretFile: filepath.Join(t.TempDir(), "secret")}
+	s.isMinIO = isMinIO
 	s.address = ReservePort(t, "127.0.0.83").String()
 	s.URL = "http://" + s.address
 	for _, err := range []error{os.Mkdir(s.Folder, 0o700), os.WriteFile(s.SecretFile, []byte(s3Secret+"\n"), 0o600)} {
@@ -43,20 +52,47 @@ func NewS3Server(t testing.TB) *S3Server {
 	return s
 }
 
-// Start starts a stopped server, and waits until it listens.
+func (s *S3Server) command() *exec.Cmd {
+	if !s.isMinIO {
+		return exec.Command(Need(s.t, "versitygw")[0], "--quiet", "--keep-alive", "--port", s.address,
+			"--access", S3AccessKey, "--secret", s3Secret, "posix", filepath.Dir(s.Folder))
+	}
+	prefix := cmp.Or(os.Getenv("CONSORT_MINIO_PREFIX"), filepath.Join(os.Getenv("HOME"), ".cache/consort/minio"))
+	cmd := exec.Command(Need(s.t, filepath.Join(prefix, "bin/minio"))[0], "server", "--quiet", "--address", s.address,
+		filepath.Dir(s.Folder))
+	cmd.Env = []string{
+		"HOME=" + s.t.TempDir(), "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+		"MINIO_ROOT_USER=" + S3AccessKey, "MINIO_ROOT_PASSWORD=" + s3Secret,
+	}
+	return cmd
+}
+
+// answers reports whether the server is ready. Before that, MinIO answers 503.
+func (s *S3Server) answers() error {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
+	answer, err := client.Get(s.URL + "/" + S3Bucket)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode == http.StatusServiceUnavailable {
+		return errors.New(answer.Status)
+	}
+	return nil
+}
+
+// Start starts a stopped server, and waits until it answers.
 func (s *S3Server) Start() {
 	s.t.Helper()
-	cmd := exec.Command(Need(s.t, "versitygw")[0], "--quiet", "--keep-alive", "--port", s.address,
-		"--access", S3AccessKey, "--secret", s3Secret, "posix", filepath.Dir(s.Folder))
+	cmd := s.command()
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.cmd = cmd
 	for begun, tick := time.Now(), time.Tick(20*time.Millisecond); ; <-tick {
-		c, err := net.Dial("tcp", s.address)
+		err := s.answers()
 		if err == nil {
-			c.Close()
 			return
 		}
 		if time.Since(begun) > time.Minute {
