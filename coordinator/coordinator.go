@@ -338,6 +338,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		MostMemory: func(needs *shape.Needs, wanted int64, features []string) int64 {
 			return s.scheduler.MostMemory(needs, wanted, features) // the scheduler is built later
 		},
+		HasOtherSite: func(needs *shape.Needs, site string) bool { return s.scheduler.HasOtherSite(needs, site) },
 	})
 	leases.attempts = s.attempts
 	return nil

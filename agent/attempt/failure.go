@@ -23,6 +23,8 @@ type Failure struct {
 	Elsewhere bool `json:"elsewhere,omitempty"`
 	// Only with ClassStopped: the code has saved its state.
 	HasCheckpoint bool `json:"hasCheckpoint,omitempty"`
+	// The batch system has refused the job, or would never have started it.
+	Refused bool `json:"refused,omitempty"`
 
 	cause error // in this process only; may be nil
 }
@@ -35,6 +37,13 @@ func (f *Failure) Unwrap() error { return f.cause }
 
 func failf(class definition.Class, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
+}
+
+// refusedf is failf for a job that the batch system does not run.
+func refusedf(class definition.Class, format string, args ...any) *Failure {
+	failure := failf(class, format, args...)
+	failure.Refused = true
+	return failure
 }
 
 // policyFailure returns the Failure of a job that the site's policy refuses.
@@ -108,7 +117,7 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		return failf(definition.ClassPreempted, "the batch system stopped the job in favour of another one%s",
 			reasonSuffix(end.Reason))
 	case batch.NeverStarts:
-		return failf(definition.ClassSiteConfig, "the batch system of site %s would never start the job%s",
+		return refusedf(definition.ClassSiteConfig, "the batch system of site %s would never start the job%s",
 			a.rt.Site, reasonSuffix(end.Reason))
 	case batch.Exited:
 		return a.failureOfExit(end, d)

@@ -134,7 +134,7 @@ func (a *Attempt) failRequest(ctx context.Context) (siteapi.FailRequest, error) 
 	facts := a.facts()
 	facts.Logs = logs
 	message := siteapi.FailRequest{
-		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere,
+		Class: failure.Class, Message: failure.Message, Elsewhere: failure.Elsewhere, Refused: failure.Refused,
 		Parts: incomplete.parts, Hash: incomplete.hash, Facts: facts,
 	}
 	if !failure.Elsewhere { // otherwise the agent that continues the attempt signs a fragment

@@ -61,13 +61,21 @@ func (s *Service) Fail(ctx context.Context, a Attempt, r siteapi.FailRequest) (s
 	if err != nil {
 		return siteapi.Answer{}, err
 	}
+	elsewhere, err := s.triesElsewhere(ctx, a, &r)
+	if err != nil {
+		return siteapi.Answer{}, err
+	}
+	delay := retryDelay(a.Epoch)
+	if elsewhere {
+		delay = 0
+	}
 	return s.end(ctx, a, ending{r.Parts, r.Hash, r.Facts, r.Fragment},
 		func(f *command.Facts, signed *command.Fragment, incomplete *command.Manifest) proto.Message {
 			return &command.FailAttempt{
 				Job: a.Job, Epoch: a.Epoch, Site: a.Site,
 				Class: command.Clip(string(r.Class), maxText), Message: command.Clip(r.Message, maxMessage),
-				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised,
-				RetryAfterSeconds: retryDelay(a.Epoch), MayResume: r.Elsewhere && r.Class == definition.ClassLost,
+				Facts: f, Fragment: signed, Incomplete: incomplete, RaisedMemory: raised, TryElsewhere: elsewhere,
+				RetryAfterSeconds: delay, MayResume: r.Elsewhere && r.Class == definition.ClassLost,
 			}
 		})
 }

@@ -6786,8 +6786,9 @@ type FailAttempt struct {
 	Incomplete        *Manifest              `protobuf:"bytes,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // of the outputs that exist; absent if there are none
 	// Class lost: the site did not report. The attempt continues if the site reports before another one is opened.
 	MayResume     bool          `protobuf:"varint,10,opt,name=may_resume,json=mayResume,proto3" json:"may_resume,omitempty"`
-	Stop          *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                     // the attempt has not failed: it was a part of a job with checkpoints; from level 11
-	RaisedMemory  *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"` // it was killed for memory, and the job is tried again with this; from level 11
+	Stop          *Stop         `protobuf:"bytes,400,opt,name=stop,proto3" json:"stop,omitempty"`                                      // the attempt has not failed: it was a part of a job with checkpoints; from level 11
+	RaisedMemory  *RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`  // it was killed for memory, and the job is tried again with this; from level 11
+	TryElsewhere  bool          `protobuf:"varint,440,opt,name=try_elsewhere,json=tryElsewhere,proto3" json:"try_elsewhere,omitempty"` // the site could not take the job, and another one accepts it; from level 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6904,6 +6905,13 @@ func (x *FailAttempt) GetRaisedMemory() *RaisedMemory {
 		return x.RaisedMemory
 	}
 	return nil
+}
+
+func (x *FailAttempt) GetTryElsewhere() bool {
+	if x != nil {
+		return x.TryElsewhere
+	}
+	return false
 }
 
 // Stop is the end of a part. Both fields are absent if it has left no checkpoint.
@@ -11791,7 +11799,7 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"\x04site\x18\x03 \x01(\tR\x04site\x128\n" +
 	"\bmanifest\x18\x04 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12/\n" +
 	"\x05facts\x18\x05 \x01(\v2\x19.consort.command.v1.FactsR\x05facts\x128\n" +
-	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\xe8\x03\n" +
+	"\bfragment\x18\x06 \x01(\v2\x1c.consort.command.v1.FragmentR\bfragment\"\x8e\x04\n" +
 	"\vFailAttempt\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
@@ -11808,7 +11816,8 @@ const file_coordinator_command_command_proto_rawDesc = "" +
 	"may_resume\x18\n" +
 	" \x01(\bR\tmayResume\x12-\n" +
 	"\x04stop\x18\x90\x03 \x01(\v2\x18.consort.command.v1.StopR\x04stop\x12F\n" +
-	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\"\x80\x01\n" +
+	"\rraised_memory\x18\xa4\x03 \x01(\v2 .consort.command.v1.RaisedMemoryR\fraisedMemory\x12$\n" +
+	"\rtry_elsewhere\x18\xb8\x03 \x01(\bR\ftryElsewhere\"\x80\x01\n" +
 	"\x04Stop\x128\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x1c.consort.command.v1.ManifestR\bmanifest\x12>\n" +
 	"\n" +

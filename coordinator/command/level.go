@@ -47,7 +47,7 @@ func (c *Command) NeededLevel() uint32 {
 		c.facts().GetUsage().GetNodeMemoryBytes() != 0:
 		return LevelThirdRelease
 	case c.namesPortals(), c.GetAddLink().GetTransfers(), c.GetSetAccess().GetByOperator(),
-		c.GetGrantSites().GetByOperator():
+		c.GetGrantSites().GetByOperator(), c.GetFailAttempt().GetTryElsewhere():
 		return LevelThirdRelease
 	case c.usesCheckpoints(), c.usesMoreMemory():
 		return LevelLongJobs

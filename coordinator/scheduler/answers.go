@@ -60,6 +60,22 @@ func (s *Scheduler) MostMemory(needs *shape.Needs, wanted int64, features []stri
 	return s.withCredentials(needs).MostMemory(s.OnlineSites(), wanted, features)
 }
 
+// HasOtherSite reports whether a job that has failed at a site would go to another one now.
+func (s *Scheduler) HasOtherSite(needs *shape.Needs, failed string) bool {
+	sites := s.OnlineSites()
+	for i, refusal := range s.withCredentials(needs).Refusals(sites) {
+		if site := &sites[i]; refusal == nil && site.Name != failed && !isDoubted(needs, site) {
+			return true
+		}
+	}
+	return false
+}
+
+// isDoubted reports whether a site gets a job only if no other site accepts it.
+func isDoubted(needs *shape.Needs, site *shape.Site) bool {
+	return needs.FailedAt(site.Name) || site.FailsTest(needs.Code())
+}
+
 // addKeptRoom adds until when sites keep room for other jobs.
 func (s *Scheduler) addKeptRoom(job string, answers []Answer) {
 	q := queueQuestion{Job: job}

@@ -90,7 +90,7 @@ func (s *Scheduler) explainDataWait(needs *shape.Needs) string {
 	best, most, least := "", 0, math.MaxInt
 	for _, site := range s.OnlineSites() {
 		n := needs.DataAt(&site)
-		if needs.FailedAt(site.Name) || site.FailsTest(needs.Code()) || needs.Refusal(&site) != nil {
+		if isDoubted(needs, &site) || needs.Refusal(&site) != nil {
 			continue
 		}
 		if least = min(least, n); n > most {

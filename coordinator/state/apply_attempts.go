@@ -256,6 +256,7 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 	retry := t.spec(j.Id).Retry
 	class, message := definition.Class(command.Clip(c.Class, maxReason)), command.Clip(c.Message, maxReason)
 	failure := &Failure{Class: string(class), Message: message}
+	triesElsewhere := c.TryElsewhere && IsFaultOfSite(class) && j.MayTryElsewhere(c.Site)
 	if IsFaultOfSite(class) {
 		j.FailedSites = addFailedSite(j.FailedSites, c.Site)
 	}
@@ -268,8 +269,8 @@ func (t *tx) retryHoldOrEnd(j *Job, c *command.FailAttempt) {
 		j.OverRunLimit = true
 	case c.RaisedMemory != nil:
 		t.retryWithMoreMemory(j, c.RaisedMemory, message)
-	case AllowsRetry(retry, class, j.FailedAttempts):
-		if class != definition.ClassPreempted && class != definition.ClassLost {
+	case triesElsewhere, AllowsRetry(retry, class, j.FailedAttempts):
+		if !triesElsewhere && class != definition.ClassPreempted && class != definition.ClassLost {
 			j.FailedAttempts++
 		}
 		if phase(j) != uws.Queued {

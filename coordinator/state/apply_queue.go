@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -77,6 +78,20 @@ func (t *tx) putFirst(c *command.PutFirst) *command.Result {
 func IsFaultOfSite(c definition.Class) bool {
 	return slices.Contains([]definition.Class{definition.ClassSiteTransient, definition.ClassSiteConfig,
 		definition.ClassTransfer, definition.ClassLost}, c)
+}
+
+// IsAboutInput reports whether an attempt failed because an input could not or may not be fetched. For a single owner,
+// that says nothing about the site.
+func (a *Attempt) IsAboutInput() bool {
+	class := definition.Class(a.Class)
+	return (class == definition.ClassTransfer || class == definition.ClassSiteConfig) &&
+		strings.HasPrefix(a.Message, "input ")
+}
+
+// MayTryElsewhere reports whether a job that a site cannot take may go to another one without a retry. Each site has
+// only one such chance, and so has to fit into FailedSites.
+func (j *Job) MayTryElsewhere(site string) bool {
+	return !slices.Contains(j.FailedSites, site) && len(j.FailedSites) < maxFailedSites
 }
 
 // addFailedSite adds a site as the newest. It drops the oldest of too many.

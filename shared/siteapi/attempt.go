@@ -223,6 +223,8 @@ type FailRequest struct {
 	Hash      string    `json:"hash,omitempty"`
 	Facts     Facts     `json:"facts"`
 	Fragment  *Fragment `json:"fragment,omitempty"`
+	// Refused is set if the batch system has refused the job, or would never have started it. Another site may take it.
+	Refused bool `json:"refused,omitempty"`
 }
 
 // MemoryFailure begins the Message of an attempt that was killed for memory. Agents of all releases write it, so the

@@ -1,0 +1,52 @@
+package schedulertest
+
+import (
+	"testing"
+	"time"
+
+	"consort/coordinator/coordtest"
+	"consort/shared/definition"
+	"consort/shared/siteapi"
+)
+
+// TestSiteCannotTakeJob: three sites fail a job in the same way, which its policy for retries does not list.
+func TestSiteCannotTakeJob(t *testing.T) {
+	accepted := siteapi.Facts{Accepted: time.Now()}
+	staged := siteapi.Facts{Accepted: time.Now(), Staged: time.Now()}
+	for name, c := range map[string]struct {
+		report siteapi.FailRequest
+		others func(*siteapi.PollRequest)
+		tries  int
+	}{
+		"input too large":    {report: siteapi.FailRequest{Facts: accepted}, tries: 3},
+		"limit of account":   {report: siteapi.FailRequest{Facts: staged, Refused: true}, tries: 3},
+		"cancelled at site":  {report: siteapi.FailRequest{Facts: staged}, tries: 1},
+		"others are drained": {siteapi.FailRequest{Facts: accepted}, func(p *siteapi.PollRequest) { p.Drain = true }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			coordtest.FakeTime(t, func(t *testing.T) {
+				w := newQuietWorld(t)
+				sites := []*coordtest.Site{w.Site, w.AddSite("lyon"), w.AddSite("brest")}
+				for _, s := range sites[1:] {
+					s.ChangePoll = c.others
+					s.Poll(1, 2)
+				}
+				job := w.Run("trial")
+				for i, s := range sites[:c.tries] {
+					w.WantPhase(job, "QUEUED")
+					if i > 0 && len(sites[i-1].Poll(1, 2).Leases) > 0 {
+						t.Fatalf("the job went back to %s, although %s has not tried it", sites[i-1].Site, s.Site)
+					}
+					c.report.Class, c.report.Message = definition.ClassSiteConfig, "input data: too large for "+s.Site
+					if status, e := s.Call(s.TakeLease().Path()+"/fail", c.report, nil); e != nil {
+						t.Fatalf("the report was refused: %d %+v", status, e)
+					}
+				}
+				w.WantPhase(job, "ERROR")
+				if got := w.View(job).Error.Message; got != c.report.Message {
+					t.Errorf("the job ended with %q, want %q", got, c.report.Message)
+				}
+			})
+		})
+	}
+}
