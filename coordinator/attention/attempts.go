@@ -34,6 +34,7 @@ type Attempts struct {
 
 	mu      sync.Mutex
 	streaks map[codeAtSite]*streak
+	worked  map[string]time.Time // by code: when a job last completed, at any site
 }
 
 type codeAtSite struct{ site, code string }
@@ -42,6 +43,7 @@ type codeAtSite struct{ site, code string }
 type streak struct {
 	causes   []string // the first manyFailures different ones; see causeOf
 	software bool     // the site could not provide the software
+	certain  bool     // a failure was not only an exit code that the code calls transient
 	message  string   // of the last failure
 	first    time.Time
 	last     time.Time
@@ -59,7 +61,7 @@ const otherClass = "other"
 // NewAttempts returns an Attempts that has seen nothing.
 func NewAttempts() *Attempts {
 	a := &Attempts{
-		streaks: map[codeAtSite]*streak{},
+		streaks: map[codeAtSite]*streak{}, worked: map[string]time.Time{},
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consort_attempts_total",
 			Help: "Attempts that ended while this node was the leader."}, []string{"outcome"}),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "consort_attempt_failures_total",
@@ -94,6 +96,9 @@ func (a *Attempts) Ended(code, owner string, ended *state.Attempt) {
 	class, at := definition.Class(ended.Class), codeAtSite{ended.Site, code}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if ended.State == state.AttemptCommitted {
+		a.worked[code] = time.UnixMicro(ended.ClosedUs)
+	}
 	switch {
 	case ended.State == state.AttemptFailed && state.IsFaultOfSite(class):
 		if a.streaks[at] == nil {
@@ -124,8 +129,7 @@ func (a *Attempts) count(ended *state.Attempt) {
 // causeOf returns what the failures have in common that count as one: their job, or their owner if an input could not or
 // may not be fetched. One user's bad URLs say nothing about the site.
 func causeOf(owner string, failed *state.Attempt) string {
-	class := definition.Class(failed.Class)
-	if (class == definition.ClassTransfer || class == definition.ClassSiteConfig) && strings.HasPrefix(failed.Message, "input ") {
+	if failed.IsAboutInput() {
 		return "inputs of " + owner
 	}
 	return failed.Job
@@ -136,19 +140,24 @@ func (s *streak) add(owner string, failed *state.Attempt) {
 		s.causes = append(s.causes, cause)
 	}
 	s.last = time.UnixMicro(failed.ClosedUs)
+	const notStarted = 126 // the exit code if the site cannot start the code
+	exit := failed.Facts.GetExitCode()
+	s.certain = s.certain || failed.Class != string(definition.ClassSiteTransient) || exit == 0 || exit == notStarted
 	if isSoftware := strings.HasPrefix(failed.Message, siteapi.SoftwareFailure(failed.Site)); isSoftware || !s.software {
 		s.software, s.message = isSoftware, oneLine(failed.Message)
 	}
 }
 
-// lines returns the lines about failures, by site. It forgets old failures.
+// lines returns the lines about failures, by site. It forgets old failures. The exit codes of a code count only if it
+// works at another site meanwhile.
 func (a *Attempts) lines(now time.Time) map[string][]userapi.Attention {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.streaks, func(_ codeAtSite, s *streak) bool { return now.Sub(s.last) > forgetAfter })
+	maps.DeleteFunc(a.worked, func(_ string, last time.Time) bool { return now.Sub(last) > forgetAfter })
 	bySite := map[string][]userapi.Attention{}
 	for at, s := range a.streaks {
-		if s.software || len(s.causes) == manyFailures {
+		if s.software || len(s.causes) == manyFailures && (s.certain || a.worked[at.code].After(s.first)) {
 			bySite[at.site] = append(bySite[at.site], s.line(at))
 		}
 	}

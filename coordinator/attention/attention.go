@@ -2,7 +2,7 @@
 // the log, alerts and metrics all show the lines that are made here. It changes nothing in the federation.
 //
 //	attention.go  the checks, the order of their lines, and who sees which
-//	sites.go      sites that are silent or take no jobs
+//	sites.go      sites that are silent, take no jobs, or suspect a node
 //	agents.go     sites whose agents are old, and what they get wrong
 //	attempts.go   how attempts end, and sites at which they fail
 //	upkeep.go     backups and certificates
@@ -40,6 +40,7 @@ const (
 	kindSiteFailing  = "site-failing"
 	kindSiteBlocked  = "site-blocked"
 	kindSiteTest     = "site-test"
+	kindSiteNode     = "site-node"
 	kindSiteAgent    = "site-agent"
 	kindCertificate  = "certificate"
 	kindBackup       = "backup"
@@ -50,7 +51,7 @@ const (
 var worstFirst = []string{
 	cluster.KindLeader, cluster.KindState, cluster.KindFilesLost, cluster.KindFilesAway, cluster.KindDisk,
 	cluster.KindStore, kindCertificate, cluster.KindNode, kindSiteOffline, kindSiteDisk, kindSiteSoftware,
-	kindSiteFailing, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindDiskTrend, kindBackup,
+	kindSiteFailing, kindSiteNode, kindSiteTest, kindSiteBlocked, cluster.KindFilesUnsafe, kindDiskTrend, kindBackup,
 }
 
 // cacheTime is how long the result of the checks is cached, so that pages stay quick with thousands of sites.

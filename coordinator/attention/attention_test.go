@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/coordinator/command"
 	"consort/coordinator/state"
 	"consort/shared/siteapi"
 	"consort/shared/userapi"
@@ -24,6 +25,8 @@ func TestFailuresAtSite(t *testing.T) {
 		'x': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
 		'y': {State: state.AttemptFailed, Class: "site-config", Message: "input data: the policy does not allow it"},
 		'z': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
+		'e': {State: state.AttemptFailed, Class: "site-transient", Facts: &command.Facts{ExitCode: new(int32(75))}},
+		'o': {State: state.AttemptCommitted}, // at another site
 	}
 	for _, c := range []struct {
 		ends   string
@@ -35,11 +38,15 @@ func TestFailuresAtSite(t *testing.T) {
 		{ends: "uuulll"}, {ends: "m", want: kindSiteSoftware}, {ends: "misss", want: kindSiteSoftware}, {ends: "mc"},
 		{ends: "m", later: 23 * time.Hour, want: kindSiteSoftware}, {ends: "m", later: 25 * time.Hour},
 		{ends: "xxxyyy"}, {ends: "xyz", want: kindSiteFailing}, // each letter has its own owner
+		{ends: "eeee"}, {ends: "oeee"}, {ends: "eeeo", want: kindSiteFailing},
 	} {
 		a := NewAttempts()
 		for i, letter := range c.ends {
 			end := ends[letter]
-			end.Site, end.Job, end.ClosedUs = "paris", fmt.Sprint(i), now.UnixMicro()
+			end.Site, end.Job, end.ClosedUs = "paris", fmt.Sprint(i), now.UnixMicro()+int64(i)
+			if letter == 'o' {
+				end.Site = "lyon"
+			}
 			if c.oneJob {
 				end.Job = "0"
 			}

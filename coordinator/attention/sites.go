@@ -55,6 +55,7 @@ func (s *Service) checkSites() (lines []userapi.Attention, counts SiteCounts, er
 		}
 		if !paused {
 			lines = append(lines, failing[site.Name]...)
+			lines = append(lines, nodeLines(site.Name, status.Suspects)...)
 			lines = append(lines, testLines(site)...)
 		}
 		lines = append(lines, oldAgentLines(site.Name, &status)...)
@@ -117,6 +118,21 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 		return nil
 	}
 	return []userapi.Attention{line}
+}
+
+// nodeLines returns a line for each node that a site suspects.
+func nodeLines(site string, suspects []siteapi.Suspect) (lines []userapi.Attention) {
+	for _, s := range suspects {
+		node := oneLine(s.Node)
+		lines = append(lines, userapi.Attention{
+			Kind: kindSiteNode, Urgency: userapi.Now, Site: site, Node: node, Link: "/help/sites/broken-nodes",
+			Title:  fmt.Sprintf("node %s of site %s may be broken", node, site),
+			Effect: oneLine(s.Details()) + ".",
+			Action: fmt.Sprintf(`Repair the node, or drain it in the batch system. Then, at the site: `+
+				`"consort-agent resume --node %s".`, node),
+		})
+	}
+	return lines
 }
 
 // testLines returns a line for each code whose test has not passed at a site.

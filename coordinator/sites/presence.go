@@ -338,6 +338,8 @@ type Status struct {
 	Tags         []string // words by which users choose sites
 	Unprotected  string   // what jobs can do with the site's key and policy, or ""
 	BlockedRules []string // the site's messages why some of its rules get no jobs
+
+	Suspects []siteapi.Suspect // nodes that may be broken
 }
 
 // Status returns the status of a site from its polls. It is empty if the site has not polled since this process was
@@ -357,6 +359,7 @@ func (p *Presence) Status(name string) Status {
 		Online: p.online(st), LastSeen: st.seen, Version: st.poll.Version, Level: level, Batch: st.poll.BatchSystem,
 		Total: st.poll.Total, Free: st.free, Problem: st.poll.Problem, Tags: st.poll.Tags,
 		Unprotected: st.poll.Unprotected, BlockedRules: blockedRules(&st.poll),
+		Suspects: st.poll.Suspects[:min(len(st.poll.Suspects), siteapi.MaxSuspects)],
 	}
 }
 

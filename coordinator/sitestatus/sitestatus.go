@@ -151,6 +151,7 @@ func (s *Service) status(
 		if status.Activity, err = s.activity(v, site.Name, poll); err != nil {
 			return status, err
 		}
+		status.Activity.SuspectedNodes = now.SuspectedNodes()
 	}
 	status.Codes, err = s.codesAt(v, p, &shape.Site{Name: site.Name, Poll: poll}, codes)
 	return status, err

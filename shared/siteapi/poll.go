@@ -66,6 +66,8 @@ type PollRequest struct {
 	Images Images `json:"images,omitempty"`
 	// Tests is set if the site runs test jobs. It changes with the site's policy.
 	Tests string `json:"tests,omitempty"`
+	// Suspects are the nodes that may be broken; at most MaxSuspects.
+	Suspects []Suspect `json:"suspects,omitempty"`
 
 	Attempts []AttemptInfo `json:"attempts"` // all attempts in the agent's journal
 	Wait     int           `json:"wait"`     // seconds to wait for news before answering, at most MaxPollWait

@@ -76,6 +76,8 @@ type SiteActivity struct {
 	Failed      []uint32 `json:"failed"`              // those of them that failed because of the site
 	Version     string   `json:"version,omitempty"`   // of its agent
 	DiskBytes   int64    `json:"diskBytes,omitempty"` // free for the files of jobs, rounded down
+	// SuspectedNodes describes each node that may be broken.
+	SuspectedNodes []string `json:"suspectedNodes,omitempty"`
 }
 
 // Sums returns how many attempts have ended in the last 24 hours, and how many of them failed because of the site.

@@ -20,6 +20,7 @@ type Job struct {
 	DefinitionVersion string      `json:"definitionVersion"`
 	DefinitionDigest  string      `json:"definitionDigest"`
 	DefinitionNotice  string      `json:"definitionNotice,omitempty"` // why this version is deprecated or withdrawn
+	NodeNotice        string      `json:"nodeNotice,omitempty"`       // while its site suspects the node on which it has failed
 	Owner             string      `json:"owner,omitempty"`
 	Label             string      `json:"runId,omitempty"`
 	Phase             string      `json:"phase"`
@@ -274,6 +275,8 @@ type Site struct {
 
 	// BlockedRules has the reasons why some rules of the site's policy get no jobs at the moment.
 	BlockedRules []string `json:"blockedRules,omitempty"`
+	// SuspectedNodes describes each node that may be broken; not for ordinary users.
+	SuspectedNodes []string `json:"suspectedNodes,omitempty"`
 	// Unprotected is what jobs can do with the site's key and policy; not for ordinary users.
 	Unprotected string `json:"unprotected,omitempty"`
 	// Downtimes are planned or have begun, the next one first.

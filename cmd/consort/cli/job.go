@@ -221,6 +221,7 @@ func (a *App) printJobFacts(j *userapi.Job) error {
 		{"progress", progressBar(j.Progress)},
 		{"reason", j.Reason},
 		{"error", failure},
+		{"node", j.NodeNotice},
 		{"created", timeText(j.Created)},
 		{"queued", timeText(j.Queued)},
 		{"started", timeText(j.Started)},

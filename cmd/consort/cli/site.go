@@ -85,6 +85,9 @@ func siteProblems(s userapi.Site) (all []string) {
 	for _, text := range s.BlockedRules {
 		all = append(all, " has a rule that gets no jobs: "+text)
 	}
+	for _, text := range s.SuspectedNodes {
+		all = append(all, ": "+text)
+	}
 	if s.Unprotected != "" {
 		all = append(all, " is not protected: jobs there can "+s.Unprotected+
 			`; its administrator can correct that with "consort-agent doctor"`)

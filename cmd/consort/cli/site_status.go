@@ -53,6 +53,9 @@ func (a *App) printSiteStatus(all []userapi.SiteStatus) error {
 		if s.Activity != nil {
 			ended, failed := s.Activity.Sums()
 			failures = fmt.Sprintf("%d of %d", failed, ended)
+			for _, text := range s.Activity.SuspectedNodes {
+				a.notify("%s: %s", s.Name, safeLine(text))
+			}
 		}
 		if len(s.Downtimes) > 0 {
 			downtime = downtimeText(s.Downtimes[0])

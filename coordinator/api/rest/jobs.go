@@ -111,6 +111,9 @@ func (h *Handlers) wholeJob(c *fiber.Ctx, id string) (view userapi.Job, err erro
 	}
 	view.Reason, view.DefinitionNotice = h.Scheduler.Explain(j.Job), h.Jobs.DefinitionNotice(j)
 	view.Progress = userapi.Progress(h.Jobs.Progress(j.Job))
+	if j.Failure != nil && len(attempts) > 0 {
+		view.NodeNotice = h.Sites.NodeNotice(attempts[len(attempts)-1])
+	}
 	err = h.addSameResults(c, &view)
 	return view, err
 }

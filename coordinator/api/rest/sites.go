@@ -36,7 +36,8 @@ func (h *Handlers) listSites(c *fiber.Ctx) error {
 			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
 		}
 		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
-			view.Unprotected = clipMessage(h.Sites.Status(site.Name).Unprotected)
+			now := h.Sites.Status(site.Name)
+			view.Unprotected, view.SuspectedNodes = clipMessage(now.Unprotected), now.SuspectedNodes()
 		}
 		if h.Sites.Shows(request.Principal(c), site) {
 			view.Downtimes = h.SiteStatus.Downtimes(site)

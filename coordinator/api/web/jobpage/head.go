@@ -130,6 +130,9 @@ func (v *jobView) notice(ctx context.Context, d *jobData, log *logView) (*notice
 		if definition.Class(d.Failure.GetClass()) == definition.ClassTransfer {
 			n.Title = capitalise(page.PlainError(n.Title))
 		}
+		if node := v.Sites.NodeNotice(d.Attempt); node != "" {
+			n.Text = joinSentences(node)
+		}
 		if err := v.addLastLines(ctx, d, n, log); err != nil {
 			return nil, err
 		}
