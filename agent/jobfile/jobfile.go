@@ -21,13 +21,7 @@ var ErrIrregular = errors.New("the code replaced it or made it unreadable")
 // Open opens the regular file path, which is in an attempt's folder or below. It follows no link out of folder, and
 // path itself must not be a link.
 func Open(folder, path string) (*os.File, fs.FileInfo, error) {
-	switch fd, err := openDirectly(folder, path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err {
-	case nil:
-		return checkRegular(os.NewFile(uintptr(fd), path))
-	case syscall.ENOENT:
-		return nil, nil, &fs.PathError{Op: "open", Path: path, Err: err}
-	}
-
+	defer takeTurn()()
 	root, name, err := open(folder, path)
 	if err != nil {
 		return nil, nil, classify(path, err)
@@ -55,6 +49,7 @@ func OpenIn(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 
 // checkRegular returns a file if it is a regular one, and closes it otherwise.
 func checkRegular(f *os.File) (*os.File, fs.FileInfo, error) {
+	refreshIn(f, "")
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s: %w", f.Name(), ErrIrregular)
@@ -82,13 +77,12 @@ func OpenFolder(folder, path string) (*os.Root, error) {
 	return dir, nil
 }
 
+// newFile are the flags for a file that must not exist, not even as a link.
+const newFile = os.O_WRONLY | os.O_CREATE | os.O_EXCL
+
 // Create creates the file path, which is in an attempt's folder or below, and the folders that it needs. The file must
 // not exist.
 func Create(folder, path string, mode fs.FileMode) (*os.File, error) {
-	if fd, err := openDirectly(folder, path, newFile, mode); err == nil {
-		return os.NewFile(uintptr(fd), path), nil
-	}
-
 	root, name, err := open(folder, path)
 	if err != nil {
 		return nil, err
@@ -132,17 +126,13 @@ func CreateFolder(folder, path string) (*os.Root, error) {
 // Write writes the file path, which is in an attempt's folder or below. It replaces whatever is there, atomically.
 // Nothing is synced.
 func Write(folder, path string, data []byte, mode fs.FileMode) error {
-	if writeDirectly(folder, path, data, mode) {
-		return nil
-	}
-
 	root, name, err := open(folder, path)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
 
-	temp := name + tempSuffix
+	temp := name + ".new"
 	f, err := root.OpenFile(temp, newFile, mode)
 	if errors.Is(err, fs.ErrExist) {
 		if err := root.RemoveAll(temp); err != nil {
