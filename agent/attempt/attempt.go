@@ -261,6 +261,8 @@ func (a *Attempt) Run(ctx context.Context) error {
 	defer cancel()
 	ctx = a.observeWaits(ctx, a.rt.Client.Report)
 	observe := retry.Observe(ctx)
+	a.waits.setOutside(retry.Observe(ctx))
+	defer a.waits.setOutside(nil)
 
 	var pause retry.Backoff
 	for {

@@ -8,6 +8,7 @@ import (
 	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/failpoint"
+	"consort/shared/retry"
 )
 
 // batchJob returns the attempt's job in the batch system. The first call begins to follow the job.
@@ -57,8 +58,16 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 	defer contactCheck.Stop()
 	downtimeCheck := a.downtimeChecks()
 
+	awaitRoom := retry.Observe(ctx)
+	defer awaitRoom(nil)
+
 	for {
 		seen := job.Verdict()
+		if seen.WaitsForRoom {
+			awaitRoom(expectedWait("waits for room in the work folder, whose disk or quota is full"))
+		} else {
+			awaitRoom(nil)
+		}
 		if seen.Record.Ended {
 			failpoint.Here("agent-after-exit-file")
 			return a.saveEnd(seen.Record)
@@ -132,17 +141,21 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 func (a *Attempt) saveEnd(end batch.Record) error {
 	a.deleteSecrets()
 	a.auditEnd(end)
-	err := a.save(journal.Ended, a.rt.Journal.PutUnsynced, func(d *entryData) { d.setEnd(end, a.dir) })
+	err := a.save(journal.Ended, a.rt.Journal.PutUnsynced, a.ending(end))
 	a.rt.SlotFreed()
 	return err
 }
 
-// setEnd stores how the job ended, and the versions of the software that it used.
-func (d *entryData) setEnd(end batch.Record, dir folder) {
-	d.End = &end
-	addRecord(&d.Facts, end)
-	d.Facts.Software = slices.Concat(d.Facts.Software, readVersions(dir.meta(), d.AskedVersions))
-	d.AskedVersions = nil // they are in Facts now
+// ending returns the change that stores how the job ended, and the versions of the software that it used. It reads
+// their files first: a change runs with mu held, which polls need, and the file server may hang.
+func (a *Attempt) ending(end batch.Record) func(*entryData) {
+	versions := readVersions(a.dir.meta(), a.data.AskedVersions)
+	return func(d *entryData) {
+		d.End = &end
+		addRecord(&d.Facts, end)
+		d.Facts.Software = slices.Concat(d.Facts.Software, versions)
+		d.AskedVersions = nil // they are in Facts now
+	}
 }
 
 // addUsage adds what the accounting of the batch system has measured. It arrives some time after the end of the job.

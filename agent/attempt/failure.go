@@ -94,6 +94,13 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		a.notef(siteapi.DoubtNote + "the node ran out of memory, and a process of this job or of another one was killed")
 	}
 	end.Reason = a.general(end.Reason)
+	if batch.HasUnaskedNodes(a.dir.meta()) {
+		a.notef(siteapi.DoubtNote + "the further nodes could not be asked whether the site's disk has accepted their files")
+	}
+	exit, err := batch.ReadExit(a.dir.meta())
+	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {
+		return failf(definition.ClassSiteTransient, "%s", a.general(terminal.Text([]byte(exit.Problem()))))
+	}
 	if err := a.endOfPart(end, d); err != nil {
 		return err
 	}
@@ -139,9 +146,6 @@ func reasonSuffix(reason string) string {
 // failureOfExit returns the Failure that follows from the exit of the code, or nil. The definition maps exit codes to
 // classes.
 func (a *Attempt) failureOfExit(end batch.Record, d *definition.Definition) error {
-	if exit, err := batch.ReadExit(a.dir.meta()); err == nil && exit.Error != "" {
-		return failf(definition.ClassSiteTransient, "%s", exit.Problem())
-	}
 	if err := a.checkLaunched(); err != nil {
 		return err
 	}

@@ -351,6 +351,7 @@ func (a *Attempt) writeConfigs(bundle *definition.Bundle, given definition.ArgvC
 func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvContext, p batch.Program) error {
 	p.Job, p.Epoch, p.Variables = a.lease.Job, a.lease.Epoch, a.rt.Wrapper.Variables
 	p.WorkDir, p.Stdout, p.Stderr = a.dir.work(), a.dir.metaFile(stdoutFile), a.dir.metaFile(stderrFile)
+	p.Home = a.dir.home()
 	if slices.Contains(p.Env, "TMPDIR="+a.dir.tmp()) { // neither the policy nor the definition has chosen another
 		p.TmpDir = a.dir.tmp()
 	}

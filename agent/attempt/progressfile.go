@@ -17,9 +17,9 @@ const (
 	progressTail = 4 << 10
 
 	// The pause between two readings is a tenth of the time for which the code has run, within these limits. A code that
-	// ends within the shortest pause costs nothing.
+	// ends within the shortest pause costs nothing. A compute node needs up to 2 s more to send what the code wrote.
 	shortestProgressPause = 2 * time.Second
-	longestProgressPause  = 30 * time.Second
+	longestProgressPause  = 7 * time.Second
 	// progressRepeat is the time after which an equal report is sent again: coordinators keep it only in memory.
 	progressRepeat = time.Minute
 )

@@ -60,7 +60,7 @@ func RunTrial(ctx context.Context, rt *Runtime, lease siteapi.Lease) (output str
 	if err != nil {
 		return "", err
 	}
-	a.data.setEnd(verdict.Record, a.dir)
+	a.ending(verdict.Record)(&a.data)
 	return string(a.dir.readStart(stdoutFile, maxTrialOutput)), a.failureOf(verdict.Record, bundle.Definition)
 }
 

@@ -51,7 +51,7 @@ func Try(ctx context.Context, rt *Runtime, lease siteapi.Lease, log io.Writer) (
 		return nil, err
 	}
 	end := a.copyLogsUntilEnd(ctx, log)
-	a.data.setEnd(end, a.dir)
+	a.ending(end)(&a.data)
 	tried := &Tried{WorkDir: a.dir.work(), Command: a.data.Argv, Software: a.data.Facts.Software}
 	bundle, err := a.loadDefinition(ctx)
 	if err := errors.Join(err, ctx.Err()); err != nil {

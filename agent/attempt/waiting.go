@@ -44,6 +44,29 @@ type waits struct {
 	all      []*wait // the oldest first
 	watching bool
 	wg       sync.WaitGroup
+
+	outsideMu sync.Mutex
+	outside   retry.Observer // for WaitsFor; nil: the attempt does not run
+}
+
+func (ws *waits) setOutside(observe retry.Observer) {
+	ws.outsideMu.Lock()
+	defer ws.outsideMu.Unlock()
+	ws.outside = observe
+}
+
+// WaitsFor makes a problem of the whole site the job's reason. An empty one takes that back.
+func (a *Attempt) WaitsFor(problem string) {
+	ws := &a.waits
+	ws.outsideMu.Lock()
+	defer ws.outsideMu.Unlock()
+	switch {
+	case ws.outside == nil:
+	case problem == "":
+		ws.outside(nil)
+	default:
+		ws.outside(expectedWait(problem))
+	}
 }
 
 // reason returns the reason of the oldest wait that is due, or "".

@@ -15,6 +15,8 @@ type Verdict struct {
 	// Forgotten means that the batch system has lost the job soon after the submit, and that it never started. It may be
 	// submitted again. Otherwise it ends like any job that is missing.
 	Forgotten bool
+	// WaitsForRoom means that the wrapper cannot write its files, because the disk or the quota is full.
+	WaitsForRoom bool
 }
 
 // evidence is everything that is known about a job.

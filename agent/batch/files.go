@@ -3,68 +3,103 @@ package batch
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"time"
 
+	"consort/agent/jobfile"
 	"consort/shared/retry"
 )
 
 const (
-	// lookGap is the shortest time between two looks for the files of the wrappers.
+	// lookGap is the time between two looks for news of the wrappers.
 	lookGap = 200 * time.Millisecond
-	// maxLookGap is the longest one.
-	maxLookGap = 10 * time.Second
-	// lookCost limits the agent's use of the processor for looking at files to 1 %.
-	lookCost = 100
+	// maxIdleLooks is how many folders of jobs without news are looked at in each lookGap.
+	maxIdleLooks = 20
+	// endLookGap is the time between two looks at the folder of a job whose file exit is overdue.
+	endLookGap = time.Second
 )
 
 // watchFiles looks for the files started and exit of all jobs, because the batch system reports a start and an end
 // late, and must not be asked often.
 func (t *Tracker) watchFiles(ctx context.Context) {
-	var looks cost
-	pause := lookGap
-	for retry.Sleep(ctx, pause) == nil {
-		begun := time.Now()
-		for _, j := range t.all(func(j *Job) bool { return j.submitted && !j.verdict.Record.Ended }) {
-			if t.hasNews(j) {
-				t.readFiles(j)
-			}
+	for retry.Sleep(ctx, lookGap) == nil {
+		if len(t.all(func(j *Job) bool { return !j.verdict.Record.Ended })) == 0 {
+			continue
 		}
-		looks.add(begun, true)
-		pause = min(max(lookCost*looks.usual, lookGap), maxLookGap)
+		var news map[string]bool
+		if t.cfg.Work != "" && !t.direct {
+			news = takeNews(t.cfg.Work)
+		}
+		for _, j := range t.dueForLook(news) {
+			t.look(j)
+		}
 	}
 }
 
-// hasNews reports whether the next file of the wrapper exists. If the batch system says that the job is gone, it is
-// always worth reading: on a shared file system, only opening the folder shows new files at once.
-func (t *Tracker) hasNews(j *Job) bool {
+// dueForLook returns the jobs whose folders are to be looked at now.
+func (t *Tracker) dueForLook(news map[string]bool) (due []*Job) {
 	t.mu.Lock()
-	name, gone := StartedFile, !j.goneSince.IsZero() || j.codeEnded
-	if j.evidence.started.isComplete() {
-		name = endedFile
-	}
-	isStale := j.folderIsStale()
-	t.mu.Unlock()
-	if gone {
-		return true
-	}
-	if isStale {
-		if f, err := os.Open(j.spec.Dir + "/."); err == nil {
-			f.Close()
+	defer t.mu.Unlock()
+	var idle []*Job
+	for _, j := range t.jobs {
+		j.hasNews = j.hasNews || len(news) > 0 && news[j.spec.key()]
+		isOverdue := !j.goneSince.IsZero() || j.codeEnded
+		switch since := time.Since(j.lookedAt); {
+		case !j.submitted || j.verdict.Record.Ended:
+		case j.hasNews, !t.direct && (t.cfg.Work == "" || isOverdue && (since >= endLookGap || j.lookedAt.Before(j.goneSince))):
+			j.hasNews, due = false, append(due, j)
+		case since >= t.cfg.QueryGap && (j.lookedAt.IsZero() || j.evidence.started != nil || !j.evidence.status.State.waits()):
+			idle = append(idle, j)
 		}
 	}
-	_, err := os.Lstat(filepath.Join(j.spec.Dir, name))
-	if err != nil && name == endedFile {
-		_, err = os.Lstat(filepath.Join(j.spec.Dir, ExitFile))
+	slices.SortFunc(idle, func(a, b *Job) int { return a.lookedAt.Compare(b.lookedAt) })
+	return append(due, idle[:min(len(idle), maxIdleLooks)]...)
+}
+
+// look reads the files of the job's wrapper if the next one exists, or if the batch system says that the job is gone.
+func (t *Tracker) look(j *Job) {
+	begun := time.Now()
+	info, err := jobfile.Refresh(j.spec.Dir)
+
+	t.mu.Lock()
+	j.lookedAt, j.waitsForRoom = begun, err == nil && info.Mode()&fs.ModeSticky != 0
+	next, isGone := []string{endedFile, ExitFile}, !j.goneSince.IsZero()
+	if !j.evidence.started.isComplete() {
+		next = append(next, StartedFile)
 	}
-	return err == nil
+	changed := j.waitsForRoom != j.verdict.WaitsForRoom && j.update()
+	t.mu.Unlock()
+	if changed {
+		j.onChange()
+	}
+
+	exists := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(j.spec.Dir, name))
+		return err == nil
+	}
+	if !t.direct && (isGone || slices.ContainsFunc(next, exists)) {
+		t.readFiles(j)
+	}
+}
+
+// isOutage reports whether an error says that the file server has not answered, as on a soft mount.
+func isOutage(err error) bool {
+	return slices.ContainsFunc([]error{syscall.EIO, syscall.ETIMEDOUT, syscall.ENOTCONN, syscall.EHOSTDOWN},
+		func(outage error) bool { return errors.Is(err, outage) })
 }
 
 // readFiles reads the files of the job's wrapper.
 func (t *Tracker) readFiles(j *Job) {
 	begun := time.Now()
-	exit, err := ReadExit(j.spec.Dir) // first, so that the end of a short job is never known without its batch id
+	_, _ = jobfile.Refresh(j.spec.Dir) // the reads have the error
+	exit, err := ReadExit(j.spec.Dir)  // first, so that the end of a short job is never known without its batch id
+	if isOutage(err) && !t.direct {
+		return // that does not show that the file is missing
+	}
 	if err != nil || exit.Job != j.spec.Job || exit.Epoch != j.spec.Epoch {
 		exit = nil
 	}

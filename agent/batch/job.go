@@ -37,7 +37,11 @@ type Job struct {
 	silentSince time.Time
 	shortened   bool      // the wall time was reduced to the run limit, because the job was stuck
 	filesRead   time.Time // when the last look for the files began
+	lookedAt    time.Time // when the last look at the folder began, which may have shown that no file is new
+	hasNews     bool      // see newsFolder
 	codeEnded   bool      // the wrapper is saving the outputs
+
+	waitsForRoom bool // as in Verdict
 
 	live       []Ref     // batch jobs of the attempt that have not ended, and whose ids are certain; see doubtIDs
 	surplus    []Ref     // those of them that have no work to do, by the queue's last answer
@@ -45,7 +49,6 @@ type Job struct {
 	cancelWait retry.Backoff
 
 	runner       Ref       // the shared batch job in which the wrapper has started; without a Name, there is none
-	folderOpened time.Time // to see its new files
 	abortedAt    time.Time // when the file abort was first to be written
 	hasAbortFile bool      // that has succeeded
 
@@ -295,6 +298,9 @@ func (j *Job) Record(ctx context.Context) Record {
 	}
 }
 
+// noRoomReason explains the end of a wrapper that has waited for room in vain.
+const noRoomReason = "the disk or the quota of the site's work folder has stayed full"
+
 // update decides anew about the job. It returns whether the caller must call onChange. The caller holds mu.
 func (j *Job) update() (changed bool) {
 	if j.verdict.Record.Ended || j.searching {
@@ -305,6 +311,10 @@ func (j *Job) update() (changed bool) {
 	now := decide(j.evidence)
 	if j.codeEnded {
 		now.Ran = 0
+	}
+	now.WaitsForRoom = j.waitsForRoom
+	if now.Record.Cause == Unknown && j.waitsForRoom {
+		now.Record.Reason = noRoomReason
 	}
 	if now.Record.Ended && !j.tracker.direct {
 		j.addUsage(&now.Record)
@@ -317,7 +327,7 @@ func (j *Job) update() (changed bool) {
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
 	}
 	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
-		now.Record.Ended
+		now.WaitsForRoom != before.WaitsForRoom || now.Record.Ended
 }
 
 // addUsage joins what the wrapper and the accounting have measured. The caller holds mu.

@@ -49,6 +49,7 @@ type Exit struct {
 	Start, End time.Time     // when the files started and exit were written; Start is zero if there is no file started
 	CPU        time.Duration // user and system time of all processes that have ended
 	Error      string        // a problem of the site, one of errorPattern, or empty; see Problem
+	Refused    string        // with the Error sync: the first file that could not be written, and why; may be empty
 	Cause      Cause         // OverRunLimit, OutOfMemory, Cancelled if the wrapper got TERM, or Exited
 }
 
@@ -58,7 +59,7 @@ func (e *Exit) Problem() string {
 	case "":
 		return ""
 	case "sync":
-		return "the code has ended, but its outputs could not be written to the site's disk"
+		return "the code has ended, but its outputs could not be written to the site's disk" + suffix(": ", e.Refused)
 	}
 	return "the code could not be started at the site: " + e.Error
 }
@@ -131,6 +132,9 @@ func ReadExit(dir string) (*Exit, error) {
 		return nil, err
 	}
 	e.End = end
+	if e.Error == "sync" {
+		e.Refused = readRefused(dir)
+	}
 	if _, start, err := readMarker(dir, StartedFile); err == nil && !start.After(end) {
 		e.Start = start
 	}

@@ -20,16 +20,6 @@ var abortTime = max(failpoint.Shorten(5*time.Minute), time.Minute)
 // isPacked reports whether the job has started in a runner. The caller holds mu.
 func (j *Job) isPacked() bool { return j.runner.Name != "" }
 
-// folderIsStale reports whether it is time to open the folder of a packed job, and assumes that the caller does so.
-// The queue never says that such a job is gone, and NFS would hide its end for up to a minute. The caller holds mu.
-func (j *Job) folderIsStale() bool {
-	if !j.isPacked() || time.Since(j.folderOpened) < min(max(time.Since(j.startedSeen)/10, time.Second/2), maxLookGap) {
-		return false
-	}
-	j.folderOpened = time.Now()
-	return true
-}
-
 // readPacked finds out whether a job has started in a runner.
 func (t *Tracker) readPacked(j *Job, started *Started) {
 	if t.direct || started == nil {

@@ -23,6 +23,8 @@ const (
 	maxLoadedPacks = 1000
 	// maxPackLookGap is the longest time between two looks at the files of packs.
 	maxPackLookGap = 2 * time.Second
+	// lookCost limits the time for these looks to a tenth.
+	lookCost = 10
 )
 
 // inPacks calls use with the folder of all packs. It follows no link out of that folder.
@@ -121,7 +123,7 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 		}
 		wake(t.runnersWanted)
 		looks.add(begun, true)
-		pause = min(max(lookCost/10*looks.usual, lookGap), maxPackLookGap)
+		pause = min(max(lookCost*looks.usual, lookGap), maxPackLookGap)
 	}
 }
 

@@ -7,7 +7,7 @@ report() {
 	file=$dir/report-$1
 	shift
 	{
-		"$timeout" -k 1 @SECONDS@ env -i --@ENVIRONMENT@ "$@" </dev/null 2>&1 8<&- && : >"$file.ok"
+		"$timeout" -k 1 @SECONDS@ env -i --@ENVIRONMENT@ "$@" </dev/null 2>&1 && : >"$file.ok"
 	} | "$timeout" -k 2 @SECONDS@ sh -c 'head -c 4096; exec cat >/dev/null' >"$file"
 }
 @CALLS@wait

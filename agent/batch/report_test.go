@@ -104,7 +104,7 @@ func TestSignalDuringReports(t *testing.T) {
 
 func TestNoReports(t *testing.T) {
 	p := Program{Job: "j1", Epoch: 1, Args: []string{"true"}, WorkDir: "/w", Stdout: "/o", Stderr: "/e"}
-	if text := p.script("/d"); strings.Contains(text, "report") || strings.Contains(text, "timeout") {
+	if text := p.script("/d"); strings.Contains(text, "report-") {
 		t.Errorf("a wrapper without reports has some: %s", text)
 	}
 	for _, bad := range [][]string{nil, {""}, {"A=b"}, {"a\x00"}} {

@@ -44,8 +44,9 @@ read_ticket() {
 
 # take_tickets: fills the free lanes, with the oldest tickets first. Only one runner can remove a ticket.
 take_tickets() {
+	[ -d "$tickets" ] || command : <"$work/packs" # on NFS, only opening a folder shows new files at once
 	set -- "$tickets"/*,*
-	if [ $((now - born)) -ge "$turn" ] && [ -e "$pack/yield" ] || [ $((now - born)) -ge "$window" ]; then
+	if [ $((now - born)) -ge "$turn" ] && command : <"$pack" && [ -e "$pack/yield" ] || [ $((now - born)) -ge "$window" ]; then
 		is_open=
 	fi
 	for ticket; do
@@ -68,7 +69,7 @@ take_tickets() {
 watch_attempt() {
 	load "$1"
 	kill -s 0 "$pid" 2>/dev/null || echo "$key $1 1" >&8 # the lane was killed, unless it has reported already
-	command : 2>/dev/null <"$dir"                        # on NFS, only opening a folder shows new files at once
+	command : 2>/dev/null <"$dir"
 	if [ -z "$end" ] && [ -e "$dir/abort" ]; then
 		end=$((now + grace))
 		kill -s TERM "$pid" 2>/dev/null

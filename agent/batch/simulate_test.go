@@ -238,6 +238,7 @@ func (w *tracked) write(j *Job, name, text string) {
 	if err := os.WriteFile(filepath.Join(j.spec.Dir, name), []byte(text), 0o600); err != nil {
 		w.Fatal(err)
 	}
+	_ = os.WriteFile(filepath.Join(newsOf(j.spec.Dir), j.spec.key()+".event"), nil, 0o600) // only with TrackerConfig.Work
 }
 
 func (w *tracked) start(j *Job, id string) {

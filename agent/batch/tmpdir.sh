@@ -5,31 +5,16 @@ tmp_link= # short path to the temporary files
 
 # remove_tmp: runs last, because it can take long. The code may have made folders read-only.
 remove_tmp() {
-	[ -z "$tmp_link" ] || on_nodes rm -f "$tmp_link"
+	[ -z "$tmp_link" ] || on_nodes 20 rm -f "$tmp_link"
 	[ -z "$local_tmp" ] || rm -rf "$local_tmp" 2>/dev/null || { chmod -R u+rwx "$local_tmp" && rm -rf "$local_tmp"; }
 }
 trap remove_tmp EXIT
 
 # Temporary files belong on the node. On several nodes, only the shared folder of the attempt exists everywhere.
-nodes=${SLURM_JOB_NUM_NODES:-1}
-[ ! -r "${PBS_NODEFILE:-}" ] || nodes=$(sort -u "$PBS_NODEFILE" | wc -l)
 if [ "$nodes" -eq 1 ] && [ -d "${TMPDIR:-}" ]; then
 	local_tmp=$TMPDIR/consort-$job-$epoch
 	mkdir "$local_tmp" && mkdir "$local_tmp/tmp" && tmp=$local_tmp/tmp || local_tmp=
 fi
-
-# on_nodes COMMAND...: runs a command once on each node of the job.
-on_nodes() {
-	if [ "$nodes" -eq 1 ]; then
-		"$@"
-	elif [ -n "${SLURM_JOB_NUM_NODES:-}" ]; then
-		[ -x "$srun" ] || srun=srun
-		timeout -k 1 20 "$srun" --quiet --job-name=tmpdir --nodes="$nodes" --ntasks="$nodes" --ntasks-per-node=1 \
-			--export=ALL /usr/bin/env "$@" </dev/null
-	else
-		return 1
-	fi
-}
 
 # The path of a socket has at most 107 bytes. A link makes a long path short, and the files stay on their disk. It
 # leads to the parent folder, because commands such as find do not follow a link at the end of a path.
@@ -41,7 +26,7 @@ elif [ "${#tmp}" -gt 50 ]; then
 	for place in /tmp /var/tmp /dev/shm; do
 		[ -w "$place" ] || continue
 		tmp_link=$place/.consort-${random%%-*}
-		! on_nodes ln -sfT "${tmp%/*}" "$tmp_link" || tmp=$tmp_link/${tmp##*/}
+		! on_nodes 20 ln -sfT "${tmp%/*}" "$tmp_link" || tmp=$tmp_link/${tmp##*/}
 		break
 	done
 fi

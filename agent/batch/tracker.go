@@ -55,7 +55,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - decide.go: what is true of a job, by one table
 //   - job.go: what attempts call
 //   - queue.go: query queue and accounting, cancel jobs
-//   - files.go: look for the files of the wrappers in between
+//   - files.go: look for the files of the wrappers in between; news.go: which jobs have new ones
 //   - submit.go: submit jobs at a pace that the batch system can take
 //   - group.go: submit equal jobs as one native array; array.go has its files
 //   - burst.go: how long a job waits for partners of an array
@@ -140,9 +140,9 @@ func (t *Tracker) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { t.watchQueue(ctx) })
 	wg.Go(func() { t.watchCapacity(ctx) })
+	wg.Go(func() { t.watchFiles(ctx) })
 	if !t.direct {
 		wg.Go(func() { t.watchAccounting(ctx) })
-		wg.Go(func() { t.watchFiles(ctx) })
 		wg.Go(func() { t.sendSubmits(ctx) })
 		wg.Go(func() { t.sweepArrays(ctx) })
 		wg.Go(func() { t.watchPacks(ctx) })

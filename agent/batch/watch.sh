@@ -1,21 +1,26 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh: watches the processes of the code on this node
 
 stall=@STALL@ # in units of 10 ms
+mounts=/proc/self/mountstats
+[ -r $mounts ] || mounts=
 
 # take_sample: updates the file usage, which sample.go describes. Pss counts a page that processes share only once.
 # It also notes the last samples before which the processes have computed, and have done anything.
 take_sample() {
 	find_leftovers || return 0
-	# shellcheck disable=SC2046 # five numbers
+	# shellcheck disable=SC2046,SC2086 # six numbers; no file or one
 	set -- $(read_leftovers stat io status smaps_rollup | awk '
 		$1 == "VmHWM:" && $2 > largest { largest = $2 }
 		$1 == "VmRSS:" { resident += $2 }
 		$1 == "Pss:" { own += $2 }
 		$1 == "Name:" && $2 == "srun" { steps = 1 }
 		$1 == "rchar:" || $1 == "wchar:" { bytes += $2 }
+		$1 == "WRITE:" || $1 == "COMMIT:" { errors += $10 }
 		sub(/^[0-9]+ \(.*\) /, "") { ticks += $12 + $13 + $14 + $15 }
-		END { printf "%.0f %.0f %.0f %d %.0f\n", largest, own ? own : resident, ticks, steps, bytes }')
-	[ "$#" = 5 ] || return 0
+		END { printf "%.0f %.0f %.0f %d %.0f %.0f\n", largest, own ? own : resident, ticks, steps, bytes, errors }
+	' - $mounts)
+	[ "$#" = 6 ] || return 0
+	[ "$6" = "$write_errors" ] || { write_errors=$6 && check_early; } # an NFS server has refused a write of this node
 
 	[ "$1" -le "$largest" ] || largest=$1
 	[ "$2" -le "$total" ] || total=$2
@@ -30,7 +35,7 @@ take_sample() {
 # has_lost_process: whether the kernel has killed a process of the code for memory. If lanes share the count, that is
 # suspected of a code that has computed at the time of the kill or later, and then has been idle for long.
 has_lost_process() {
-	[ -z "$has_tasks" ] || [ ! -e "$dir/memory" ] || return 0 # from a task on another node
+	[ -z "$has_tasks" ] || ! refresh || [ ! -e "$dir/memory" ] || return 0 # from a task on another node
 	has_new_kills || return 1
 	[ "${CONSORT_LANE:-}" = shared ] || return 0
 	[ -n "$killed_at" ] || killed_at=$now next=$now
@@ -46,16 +51,22 @@ pause_watch() {
 	kill -s 0 "$pid" || exit 0
 }
 
+# flush_logs: a client of NFS keeps written bytes for up to 30 s, but sends them when the size of the file is asked for.
+flush_logs() {
+	for log in "$stdout" "$stderr" "$dir/progress"; do test -s "$log"; done
+}
+
 # watch_code: takes samples, and ends a code that has lost a process for memory. Such an attempt fails in any case, and
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
 	pause='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
-	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0
+	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 write_errors=0
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
 	began=$now
 	while pause_watch $((now - began < 1000 ? 1 : 2)); do
+		flush_logs
 		read_clock
 		! has_lost_process || break
 		[ "$now" -ge "$next" ] || continue

@@ -47,13 +47,6 @@ const IDVariable = "CONSORT_BATCH_ID"
 // Program.TmpDir. That saves the two processes with which the wrapper makes and removes one.
 const TmpLinkVariable = "CONSORT_TMP_LINK"
 
-// SyncVariable is set if an adapter gives the wrapper a socket as its open file SyncFile. For one byte, it writes the
-// file system of the attempt to disk, and answers with the line "synced" or "failed". That saves the process for sync.
-const (
-	SyncVariable = "CONSORT_SYNC"
-	SyncFile     = 8
-)
-
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
 
@@ -74,6 +67,9 @@ type Program struct {
 	// TmpDir is the absolute path of a private folder for temporary files. The wrapper sets TMPDIR to a short path of
 	// it, or of a new folder in the batch system's TMPDIR. Empty: TMPDIR is as in Env.
 	TmpDir string
+
+	// Home is the absolute path of the code's home folder, or empty. Its files count as the code's, as those in WorkDir.
+	Home string
 
 	// Reports are commands that report versions. They run at the same time before Args, in the same environment. If one
 	// fails, the code runs all the same. See ReadReport.
@@ -132,7 +128,7 @@ func (p Program) check() error {
 		}
 	}
 
-	for _, path := range []string{p.WorkDir, p.Stdout, p.Stderr, p.Stdin, p.TmpDir} {
+	for _, path := range []string{p.WorkDir, p.Stdout, p.Stderr, p.Stdin, p.TmpDir, p.Home} {
 		if !filepath.IsAbs(path) && path != "" || hasNUL(path) {
 			return refuse("%q is not an absolute path", path)
 		}
@@ -240,6 +236,7 @@ func (p Program) script(dir string) string {
 		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
+		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(),
 	).WriteString(&text, wrapperText)
 	return text.String()
 }

@@ -5,9 +5,8 @@
 LC_ALL=C
 PATH=/usr/bin:/bin${PATH:+:$PATH}
 umask 077
-sync=sync # the shell of a static BusyBox has its own sync, which ignores errors
-[ ! -x /bin/sync ] || sync=/bin/sync
 dir=@DIR@
+news=@NEWS@
 job=@JOB@
 epoch=@EPOCH@
 workdir=@WORKDIR@
@@ -37,26 +36,52 @@ host=${SLURM_JOB_NODELIST:-} # such as n[1-3]
 [ -n "$host" ] || [ ! -r /proc/sys/kernel/hostname ] || read -r host </proc/sys/kernel/hostname
 [ -n "$host" ] || host=$(uname -n)
 
-# until_written COMMAND...: repeats a command that writes to the folder, because the disk may be full for a while.
+# announce EVENT: makes the agent look into the folder; see news.go. Without this, it does so some seconds later.
+announce() { command : >"$news/$job.$epoch.$1"; } 2>/dev/null
+
+# refresh: on NFS, only opening a folder shows at once what other machines have changed in it.
+refresh() { command : <"$dir"; } 2>/dev/null
+
+# until_written COMMAND...: repeats a command that writes to the folder, because the disk or the quota may be full for a
+# while. Meanwhile the folder has the sticky bit, a sign for the agent that needs no room.
 until_written() {
 	tries=0
 	until "$@"; do
 		tries=$((tries + 1))
 		[ "$tries" -lt 600 ] && [ -w "$dir" ] || exit 74 # without the folder, waiting is useless
+		[ "$tries" != 2 ] || { chmod +t "$dir" && announce full; }
 		sleep 1
 	done
+	[ "$tries" -lt 2 ] || chmod -t "$dir"
+}
+
+# is_whole FILE: whether the last line is "done". NFS can accept a write and refuse it when the file is closed, and a
+# shell does not notice that.
+is_whole() {
+	last=
+	while read -r line; do last=$line; done <"$1"
+	[ "$last" = 'done' ]
+}
+
+# claim_start: with noclobber, only one process can create the file. A second one ends here, without starting the code.
+claim_start() {
+	set -C
+	command : >"$dir/started" && set +C && return
+	set +C
+	refresh
+	[ ! -e "$dir/started" ] && [ ! -L "$dir/started" ] && [ -d "$dir" ] || exit 75
+	return 1
 }
 
 write_started() {
 	printf 'consort-started 1\njob %s\nepoch %s\nid %s\nhost %s\npid %s\nboot %s\ndone\n' \
-		"$job" "$epoch" "$id" "$host" "$$" "$boot" >"$dir/started"
+		"$job" "$epoch" "$id" "$host" "$$" "$boot" >"$dir/started" && is_whole "$dir/started"
 }
 
-# With noclobber, only one process can create the file. A second one ends here and does not start the code.
-set -C
-command : >"$dir/started" || exit 75
-set +C
+refresh
+until_written claim_start
 until_written write_started
+announce started
 
 # write_exit STATUS PROBLEM: writes how the code ended. The times of the files started and exit are those of its start
 # and end, which saves two processes for the command date.
@@ -67,30 +92,23 @@ write_exit() {
 			printf 'status %s\nerror %s\ncause %s\n' "$1" "$2" "$cause" &&
 			times &&
 			echo done
-	} >"$dir/exit.new"
+	} >"$dir/exit.new" && is_whole "$dir/exit.new"
 }
 
-# sync_outputs: writes the outputs, their directories, the logs and exit.new to disk. One call for the whole file system
-# is faster than one for each file. If sync does not have the option -f, it writes all file systems.
-sync_outputs() {
-	if [ -n "${CONSORT_SYNC:-}" ] && printf . >&8 && read -r answer <&8; then
-		[ "$answer" = synced ]
-		return
-	fi 2>/dev/null
-	"$sync" -f "$dir" && return
-	! "$sync" -f /dev/null && "$sync"
-}
-
+@NODES@
+@OUTPUTS@
 # finish STATUS [PROBLEM]: writes the file exit; PROBLEM is why the code could not start. The outputs are on disk before
 # the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
 finish() {
 	trap '' TERM HUP USR1 USR2 XCPU PIPE # the code has ended
 	until_written write_exit "$1" "${2:--}"
-	sync_outputs || write_exit "$1" sync || exit 74
+	sync_outputs || until_written write_exit "$1" sync
+	"$sync" "$dir" "$dir"/* 2>/dev/null
 	# An empty file refers to exit.new, and needs no process. But the code may have made one, or used up the quota.
 	if [ -e "$dir/exit" ] || [ -L "$dir/exit" ] || ! command : 2>/dev/null >"$dir/exit"; then
 		mv -f "$dir/exit.new" "$dir/exit" || exit 74
 	fi
+	announce exit
 	case $1 in
 	99 | 100) exit 1 ;; # Grid Engine would run the job again after 99 or 100
 	esac
@@ -102,8 +120,9 @@ finish() {
 @SIGNALS@
 cd "$workdir" || finish 126 workdir
 command : <"$stdin" || finish 126 stdin
-command : >>"$stdout" || finish 126 stdout
-command : >>"$stderr" || finish 126 stderr
+create_log() { command : >>"$1"; }
+create_log "$stdout" || { [ -w "${stdout%/*}" ] && until_written create_log "$stdout"; } || finish 126 stdout
+create_log "$stderr" || { [ -w "${stderr%/*}" ] && until_written create_log "$stderr"; } || finish 126 stderr
 
 # signal_group SIGNAL: the code leads a process group of its own, if there is the command setsid.
 signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }
@@ -112,7 +131,7 @@ end_code() { signal_group "$1"; }
 @REPORTS@@VARIABLES@@SHORTEN@@LAUNCHER@[ -z "$caught" ] || finish 143 signal
 
 # A shell starts background processes with INT and QUIT ignored, and so the code.
-@START@ <"$stdin" >>"$stdout" 2>>"$stderr" 8<&- 9<"$dir/started" &
+@START@ <"$stdin" >>"$stdout" 2>>"$stderr" 9<"$dir/started" &
 pid=$!
 [ -z "$caught" ] || kill -s "$caught" "$pid" 2>/dev/null
 @LIMIT@
@@ -120,6 +139,7 @@ pid=$!
 await_code
 [ -z "$sampler" ] || kill "$sampler" 2>/dev/null
 [ -z "$notifier" ] || kill "$notifier" 2>/dev/null
+[ "$nodes" = 1 ] || refresh
 [ -z "$has_tasks" ] || read_task_status
 
 in_time=yes

@@ -75,6 +75,11 @@ func (a *attempt) start(t *testing.T) *exec.Cmd {
 	if err := CheckWrapper(path); err != nil {
 		t.Fatal(err)
 	}
+	return a.startWritten(t, path)
+}
+
+func (a *attempt) startWritten(t *testing.T, path string) *exec.Cmd {
+	t.Helper()
 	cmd := exec.Command(a.shell[0], append(a.shell[1:], path)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
@@ -267,19 +272,6 @@ func TestCannotStart(t *testing.T) {
 	})
 }
 
-// TestFailedSync: a code whose outputs cannot be written to disk has not succeeded.
-func TestFailedSync(t *testing.T) {
-	strace := testenv.Need(t, "strace")[0]
-	shells(t, func(t *testing.T, shell []string) {
-		a := newAttempt(t, shell, "sh", "-c", "echo result >file")
-		a.shell = append([]string{strace, "-f", "-qq", "-o", "/dev/null", "-P", a.dir, "-e", "inject=syncfs:error=EIO"},
-			shell...)
-		if e := a.run(t); e.Status != 0 || e.Error != "sync" || !strings.Contains(e.Problem(), "could not be written") {
-			t.Errorf("%+v", e)
-		}
-	})
-}
-
 // TestFullDiskAtEnd: the wrapper waits until it can write the exit file.
 func TestFullDiskAtEnd(t *testing.T) {
 	shells(t, func(t *testing.T, shell []string) {
@@ -337,22 +329,6 @@ func TestFolderRemovedByCode(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
 		waitFor(t, func() bool { return len(ended) > 0 })
-	})
-}
-
-// TestSyncWithoutFileSystemOption: if sync does not have the option -f, all file systems are synced.
-func TestSyncWithoutFileSystemOption(t *testing.T) {
-	defer func(text string) { wrapperText = text }(wrapperText)
-	const old = `sync=sync; sync() { case $1 in -*) return 1 ;; esac; echo "sync $*" >>"$dir/synced"; }`
-	wrapperText = strings.Replace(wrapperText, "\npid=\n", "\npid=\n"+old+"\n", 1)
-	shells(t, func(t *testing.T, shell []string) {
-		a := newAttempt(t, shell, "sh", "-c", "echo result >file")
-		if e := a.run(t); e.Status != 0 || e.Error != "" {
-			t.Errorf("%+v", e)
-		}
-		if text, _ := os.ReadFile(filepath.Join(a.dir, "synced")); !strings.HasPrefix(string(text), "sync \n") {
-			t.Errorf("it ran %q", text)
-		}
 	})
 }
 

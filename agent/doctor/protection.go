@@ -44,7 +44,7 @@ func readTrial(site agent.Config, output string) []Result {
 		all = append(all, problem("data on nodes", "the compute node does not have "+strings.Join(lacks, ", "),
 			"mount it at the same path on all compute nodes, or remove it from [[data]] in the policy"))
 	}
-	if program := seen["busybox"]; len(program) > 0 && site.Batch.System != "local" { // there, the agent syncs
+	if program := seen["busybox"]; len(program) > 0 {
 		all = append(all, problem("sync on nodes", "the compute node's "+program[0]+" is BusyBox, which ignores errors; "+
 			"after a disk error, a job could complete with cut outputs", "install GNU coreutils on the compute nodes"))
 	}

@@ -27,7 +27,6 @@ type process struct {
 	child     bool     // this agent started it and must reap it
 	sandboxed bool     // it is bubblewrap, and the wrapper its child
 	handle    *os.File // a pidfd, readable when the process has ended; nil on old kernels
-	stopSync  func()   // see serveSync; nil if an earlier agent started it
 	memory    memory
 }
 
@@ -61,23 +60,16 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 
 	// batch.Program.HasLocalEnvironment depends on these variables.
 	env := slices.Concat(markers(spec), makeTmpLink(spec, box), []string{"PATH=/usr/bin:/bin"})
-	files := []uintptr{fd, fd, stderr}
-	socket, stopSync := serveSync(spec.Dir)
-	if socket != nil {
-		defer socket.Close()
-		const closed = ^uintptr(0)
-		files = slices.Concat(files, slices.Repeat([]uintptr{closed}, batch.SyncFile-len(files)), []uintptr{socket.Fd()})
-		env = append(env, batch.SyncVariable+"=1")
-	}
 
+	// If the child entered a folder on a file server that hangs, the fork would stop this whole process.
 	pid, err := fork(argv[0], argv, &syscall.ProcAttr{
-		Dir: spec.Dir, Env: env, Files: files, Sys: &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
+		Dir: "/", Env: env, Files: []uintptr{fd, fd, stderr}, Sys: &syscall.SysProcAttr{Setsid: true, PidFD: &pidfd},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start the wrapper: %w", err)
 	}
 
-	p := &process{pid: pid, child: true, sandboxed: box != nil, handle: pidfdFile(pidfd), stopSync: stopSync}
+	p := &process{pid: pid, child: true, sandboxed: box != nil, handle: pidfdFile(pidfd)}
 	p.memory.inherited = peakOf("self")
 	if st, err := readStat(pid); err == nil { // it exists until it is reaped
 		p.ticks = st.ticks
@@ -178,9 +170,6 @@ func (p *process) signal(status syscall.WaitStatus) int {
 }
 
 func (p *process) release() {
-	if p.stopSync != nil {
-		p.stopSync()
-	}
 	if p.handle != nil {
 		p.handle.Close()
 	}

@@ -1,0 +1,49 @@
+package batch
+
+import (
+	_ "embed"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// refusedFile has the messages about files of the code that could not be written to disk, and then the line "done".
+	refusedFile = "refused"
+	// unaskedFile exists if the wrapper could not ask all nodes of the job about such files.
+	unaskedFile = "unasked"
+)
+
+var (
+	//go:embed nodes.sh
+	nodesText string
+	//go:embed refused.sh
+	refusedText string
+	//go:embed outputs.sh
+	outputsText string
+)
+
+// outputsScript returns the part of the wrapper that writes the code's files to disk. Files other than outputs count
+// too, because the code may have computed its results from them.
+func (p Program) outputsScript() string {
+	own := slices.DeleteFunc([]string{p.WorkDir, p.Stdout, p.Stderr, p.TmpDir, p.Home}, func(s string) bool { return s == "" })
+	return strings.NewReplacer("@REFUSED@", quote(refusedText), "@OWN@", quoteAll(own)).Replace(outputsText)
+}
+
+// refusalPrefix matches what sync and dd print before the name of a file.
+var refusalPrefix = regexp.MustCompile(`^\S*(sync|dd): (error syncing |fsync failed for |closing output file )?`)
+
+// readRefused returns the first file of the code that could not be written to disk, with the reason, or "".
+func readRefused(dir string) string {
+	data, _, _ := readMarker(dir, refusedFile) // wrappers of older agents write none
+	line, _, _ := strings.Cut(string(data), "\n")
+	return refusalPrefix.ReplaceAllString(strings.ToValidUTF8(line, "?"), "")
+}
+
+// HasUnaskedNodes reports whether files that the code wrote on further nodes may be cut without the wrapper knowing it.
+func HasUnaskedNodes(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, unaskedFile))
+	return err == nil
+}

@@ -1,0 +1,37 @@
+# shellcheck shell=sh disable=SC2154 # a part of wrapper.sh: finds out whether the code's files are on disk
+
+refused_script=@REFUSED@
+eval "$refused_script"
+
+write_refused() { printf '%.4000s\ndone\n' "$refused" >"$dir/refused" && is_whole "$dir/refused"; }
+
+# ask_nodes: sets refused to what all nodes report. A job that the batch system ends has only seconds left.
+ask_nodes() {
+	seconds=3000
+	[ "$cause" != signal ] || seconds=5
+	# shellcheck disable=SC2016 # the inner shell expands it
+	refused=$(on_nodes "$seconds" LC_ALL=C /bin/sh -c "$refused_script"'refused_files "$@"; exit 0' sh @OWN@) && return
+	[ "$(stat -f -c %T "$dir")" != nfs ] || command : >"$dir/unasked" # others refuse a write at once
+	[ -n "$refused" ] || refused=$(refused_files @OWN@)
+}
+
+# check_early: is for watch_code. A node forgets a refused write when it needs the memory, so that cannot wait for the
+# end. It reports each only once, so the file refused exists before the question, and is empty until the answer.
+check_early() (
+	trap '' TERM
+	command : >"$dir/refused" || exit 0
+	refused=$(refused_files @OWN@)
+	[ -n "$refused" ] || exec rm -f "$dir/refused"
+	signal_group TERM # the attempt fails in any case
+	until_written write_refused
+)
+
+has_early_answer() { [ ! -e "$dir/refused" ] || is_whole "$dir/refused" 2>/dev/null; }
+
+# sync_outputs: writes the code's files to disk. If one is refused, it fails, and the file refused has the reason.
+sync_outputs() {
+	if [ "$nodes" -eq 1 ]; then refused=$(refused_files @OWN@); else ask_nodes; fi
+	until_written has_early_answer
+	[ -z "$refused" ] || until_written write_refused
+	[ ! -e "$dir/refused" ]
+}
