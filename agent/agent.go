@@ -3,7 +3,7 @@
 // than those of its account. After a restart it continues from its journal.
 //
 //   - poll.go: polls, accepts leases, and offers free slots
-//   - offer.go: what a poll offers
+//   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - batchsystem.go: the supported batch systems
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
@@ -75,6 +75,7 @@ type Agent struct {
 	stop context.CancelCauseFunc
 
 	exposed exposureCache
+	work    workDisk
 
 	slotMu sync.Mutex // held while an attempt takes a slot
 
@@ -167,7 +168,11 @@ func (a *Agent) openAll() (_ func() error, err error) {
 	opened = append(opened, func() error { a.client.Close(); return nil })
 	rt.Client, rt.Pusher, rt.Silence = a.client, a.pusher, a.client.Silence
 
-	if rt.Dir, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All()); err != nil {
+	answered := a.warnIfSilent()
+	rt.Dir, rt.WorkFolderID, err = openWorkFolder(a.cfg.Work, state("work"), rt.Journal.All())
+	a.work.ask(rt.Dir)
+	answered()
+	if err != nil {
 		return nil, err
 	}
 
@@ -239,6 +244,8 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.batch.Run(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
+	a.wg.Go(func() { a.askWorkFolder(ctx) })
+	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() {
 		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
 	})

@@ -19,12 +19,8 @@ const minFreeFiles = 10_000
 // isDiskFull reports whether a folder of the agent has too little space for new jobs, or too few inodes. A quota shows
 // only when an attempt reaches it.
 func (a *Agent) isDiskFull() bool {
-	for _, dir := range []string{a.cfg.State, a.cfg.Work} {
-		var disk unix.Statfs_t
-		if unix.Statfs(dir, &disk) != nil {
-			continue
-		}
-		if isFull(int64(disk.Bavail)*disk.Bsize, int64(disk.Blocks)*disk.Bsize, a.cfg.MinFree) {
+	for _, disk := range []unix.Statfs_t{spaceOf(a.cfg.State), a.workSpace()} {
+		if isFull(freeSpace(disk), int64(disk.Blocks)*disk.Bsize, a.cfg.MinFree) {
 			return true
 		}
 		if disk.Files > 0 && isFull(int64(disk.Ffree), int64(disk.Files), minFreeFiles) {
@@ -37,14 +33,14 @@ func (a *Agent) isDiskFull() bool {
 // isFull reports whether a disk has less than minFree and less than a tenth of its bytes or inodes free.
 func isFull(free, total, minFree int64) bool { return free < minFree && free < total/10 }
 
-// freeSpace returns how many bytes this account can write to the file system of a folder.
-func freeSpace(dir string) int64 {
-	var disk unix.Statfs_t
-	if unix.Statfs(dir, &disk) != nil {
-		return 0
-	}
-	return int64(disk.Bavail) * disk.Bsize
+// spaceOf returns the size and the free space of a folder's file system. They are zero after an error.
+func spaceOf(dir string) (disk unix.Statfs_t) {
+	_ = unix.Statfs(dir, &disk)
+	return disk
 }
+
+// freeSpace returns how many bytes this account can write to a file system.
+func freeSpace(disk unix.Statfs_t) int64 { return int64(disk.Bavail) * disk.Bsize }
 
 // roundDown sets all but the four highest bits of n to 0. Free space always changes. The coordinators compute which jobs
 // fit again only if the rounded value has changed.

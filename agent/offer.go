@@ -17,7 +17,7 @@ func (a *Agent) capabilities(p batch.Placement) siteapi.Capabilities {
 		Nodes: max(1, part.Nodes), GPUs: part.GPUs, MaxSeconds: int64(part.LongestWall.Seconds()),
 		NodeCores: part.NodeCores, NodeGPUs: part.NodeGPUs, NodeMemoryBytes: part.NodeMemory,
 		Limits:       part.Limits,
-		ScratchBytes: roundDown(freeSpace(a.rt.Dir)),
+		ScratchBytes: roundDown(freeSpace(a.workSpace())),
 		Features:     append(siteapi.FeatureLevels(definition.KnownLevel), siteapi.FeatureUnpack),
 	}
 	if len(part.Kinds) > 1 && len(part.Kinds) <= siteapi.MaxKinds { // one kind is like the largest node
@@ -63,6 +63,9 @@ func (a *Agent) offer() policySummary {
 		if reason != "" {
 			s.problem += ": " + reason
 		}
+	}
+	if problem := a.workProblem(); problem != "" && !s.drain {
+		s.drain, s.problem = true, problem
 	}
 	if !s.drain && a.isDiskFull() {
 		s.drain, s.problem = true, siteapi.ProblemDiskFull

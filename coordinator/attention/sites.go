@@ -109,6 +109,10 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 	case status.Problem == siteapi.ProblemDiskFull:
 		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)
 		line.Action = "At the site, make room in the folders state and work of the agent."
+	case strings.HasPrefix(status.Problem, siteapi.ProblemWorkFolder):
+		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
+		line.Effect = "The jobs that are there wait. " + goElsewhere
+		line.Action = "At the site, repair the file server or its mount. The agent then continues by itself."
 	case status.Problem != "":
 		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
 	case len(status.BlockedRules) > 0:

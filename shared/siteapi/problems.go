@@ -6,6 +6,8 @@ const (
 	ProblemDrained = "the administrator has drained the site"
 	// ProblemDiskFull is PollRequest.Problem while a disk has too little room for jobs.
 	ProblemDiskFull = "its disk is nearly full"
+	// ProblemWorkFolder is the start of PollRequest.Problem while the work folder hangs or fails. Its path follows.
+	ProblemWorkFolder = "its work folder"
 )
 
 // SoftwareFailure returns the start of FailRequest.Message if a module, environment or container did not start.

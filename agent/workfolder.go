@@ -1,0 +1,104 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"consort/shared/retry"
+	"consort/shared/siteapi"
+)
+
+const (
+	// workCheckGap is the time between two questions to the file system of the work folder.
+	workCheckGap = 5 * time.Second
+	// workSilence is the time without an answer after which the site takes no jobs.
+	workSilence = 15 * time.Second
+)
+
+// workDisk is what the file system of the work folder has answered last. Polls use only this, because a call to a file
+// server that hangs does not return.
+type workDisk struct {
+	mu       sync.Mutex
+	answered bool
+	disk     unix.Statfs_t
+	err      error
+	asked    time.Time // when the open question was asked; zero: there is none
+}
+
+// ask asks the file system of a folder, and waits for its answer.
+func (w *workDisk) ask(dir string) {
+	w.mu.Lock()
+	w.asked = time.Now()
+	w.mu.Unlock()
+
+	var disk unix.Statfs_t
+	err := unix.Statfs(dir, &disk)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.answered, w.disk, w.err, w.asked = true, disk, err, time.Time{}
+}
+
+// workSpace returns the size and the free space of the work folder's file system. They are zero after an error.
+func (a *Agent) workSpace() unix.Statfs_t {
+	w := &a.work
+	w.mu.Lock()
+	answered := w.answered
+	w.mu.Unlock()
+	if !answered {
+		w.ask(a.rt.Dir)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.disk
+}
+
+// workProblem returns why the work folder cannot be used, or "".
+func (a *Agent) workProblem() string {
+	w := &a.work
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case !w.asked.IsZero() && time.Since(w.asked) >= workSilence:
+		return fmt.Sprintf("%s %s does not answer", siteapi.ProblemWorkFolder, a.rt.Dir)
+	case w.err != nil:
+		return fmt.Sprintf("%s %s cannot be used: %v", siteapi.ProblemWorkFolder, a.rt.Dir, w.err)
+	}
+	return ""
+}
+
+// askWorkFolder keeps a.work up to date until ctx ends.
+func (a *Agent) askWorkFolder(ctx context.Context) {
+	for retry.Sleep(ctx, workCheckGap) == nil {
+		a.work.ask(a.rt.Dir)
+	}
+}
+
+// reportWorkProblems logs a problem of the work folder and its end, and makes it the reason of the jobs that are here.
+func (a *Agent) reportWorkProblems(ctx context.Context) {
+	for before := ""; retry.Sleep(ctx, time.Second) == nil; {
+		problem := a.workProblem()
+		switch {
+		case problem == before && problem == "":
+			continue
+		case problem == "":
+			a.logger.Info("the work folder can be used again", "folder", a.rt.Dir)
+		case problem != before:
+			a.logger.Error("the site takes no jobs, and those that are here wait", "problem", problem)
+		}
+		for _, at := range a.allAttempts() {
+			at.WaitsFor(problem)
+		}
+		before = problem
+	}
+}
+
+// warnIfSilent logs a warning if the work folder does not answer before done is called.
+func (a *Agent) warnIfSilent() (done func() bool) {
+	return time.AfterFunc(workSilence, func() {
+		a.logger.Error("the work folder does not answer; the agent starts when it does", "folder", a.cfg.Work)
+	}).Stop
+}
