@@ -2,7 +2,7 @@
 // can read its files. For each problem it has advice. It works while the agent runs, and changes no setting.
 //
 //   - network.go: the coordinators
-//   - site.go: files and disk
+//   - site.go: files and disk; fileserver.go: network file systems
 //   - trials.go: the batch system, by trial jobs
 //   - protection.go: what a job sees, and what it can do with the agent's files
 //   - data.go: data folders

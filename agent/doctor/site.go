@@ -57,6 +57,7 @@ func checkDisks(site agent.Config) []Result {
 	all := []Result{checkState(site.State)}
 	if site.Work != "" {
 		all = append(all, checkDisk("work", site.Work))
+		all = append(all, checkFileServer(site)...)
 	}
 	return all
 }
