@@ -75,7 +75,7 @@ func runChild(t *testing.T, child *exec.Cmd, how string) {
 // childFlags selects the same test and subtests, and passes the package's own flags, such as -soak.
 func childFlags(t *testing.T) []string {
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
-	flags := []string{"-test.v", "-test.parallel=32", "-test.timeout=30m", "-test.run=^" + t.Name() + "$/" + subtests}
+	flags := []string{"-test.v", "-test.parallel=32", "-test.timeout=50m", "-test.run=^" + t.Name() + "$/" + subtests}
 	flag.Visit(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") {
 			flags = append(flags, "-"+f.Name+"="+f.Value.String())

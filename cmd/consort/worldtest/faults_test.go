@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"consort/agent/batch/sitetest"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -37,6 +38,8 @@ type trial struct {
 	crashes bool          // controllers are also killed, not only frozen
 	pack    bool          // jobs share batch jobs
 	cores   int           // of each site
+
+	fs *sitetest.SharedFS // has the work folders; nil: they are on a local disk
 }
 
 var (
@@ -48,6 +51,11 @@ var (
 	shortPackedTrial = trial{
 		jobs: 48, time: 10 * time.Second, work: time.Second,
 		kills: 1, outages: 1, outage: 5 * time.Second, cut: 5 * time.Second, cores: 4, pack: true,
+	}
+	// The guest with NFS has one slow CPU.
+	nfsTrial = trial{
+		jobs: 48, time: 3 * time.Minute, work: 10 * time.Second,
+		kills: 2, outages: 2, outage: 20 * time.Second, cut: 20 * time.Second, cores: 8,
 	}
 	fullTrial = trial{
 		jobs: 1000, time: 10 * time.Minute, work: 20 * time.Second,
@@ -252,6 +260,9 @@ func (s *federation) planFaults(t *testing.T, r *rand.Rand, tr trial) []fault {
 		}
 	}
 	for i := range tr.outages {
+		if tr.fs != nil {
+			add(i, tr.outages, tr.outage, "silence the file server", tr.fs.For(t).Silence, tr.fs.For(t).Answer)
+		}
 		for k, site := range s.sites {
 			c, host := site.cluster, fmt.Sprint(site.host)
 			switch turn := (i + k) % 4; {

@@ -39,6 +39,7 @@ type batchSite struct {
 	host    int
 	cluster *sitetest.Site
 	dir     string // of the agent
+	work    string // its work folder
 	agent   *process
 	crashed time.Time // when its controller was killed
 }
@@ -83,10 +84,15 @@ func newFederation(t *testing.T, tr trial) *federation {
 
 	for i, site := range sites {
 		site.host, site.dir = coordinatorHost+1+i, filepath.Join(s.dir, site.name)
-		s.refuseConnections(t, site)
-		site.cluster = sitetest.Start(t, site.system, sitetest.Options{
-			Settings: site.settings, Enter: hosts.Enter(site.host),
-		})
+		options := sitetest.Options{Settings: site.settings, Enter: hosts.Enter(site.host)}
+		if tr.fs == nil {
+			site.work = filepath.Join(site.dir, "work")
+			s.refuseConnections(t, site) // the guest's kernel lacks a module for this
+		} else {
+			site.work = tr.fs.For(t).Folder(fmt.Sprint(site.name, tr.pack), sitetest.Account)
+			options.Daemons = tr.fs.Enter(sitetest.Node)
+		}
+		site.cluster = sitetest.Start(t, site.system, options)
 		s.enrolSite(t, site, tr.pack)
 		s.startSiteAgent(t, site)
 	}
@@ -94,7 +100,7 @@ func newFederation(t *testing.T, tr trial) *federation {
 }
 
 // share lets the account of the sites run the agent and write to the folder of the world.
-func (s *federation) share(t *testing.T) {
+func (s *standalone) share(t *testing.T) {
 	t.Helper()
 	s.programs = programs(t).CopyTo(t, s.dir)
 	err := errors.Join(os.Chmod(filepath.Dir(s.dir), 0o755), os.Chmod(s.dir, 0o777|os.ModeSticky))
@@ -140,7 +146,7 @@ func (s *federation) enrolSite(t *testing.T, site *batchSite, pack bool) {
 	}
 
 	words := append(site.cluster.EnterAsAccount(), s.programs.Agent, "enroll", "--server", s.url, "--token-file", "-",
-		"--batch", site.system.Name, "--slots", "24", "--dir", site.dir)
+		"--batch", site.system.Name, "--slots", "24", "--dir", site.dir, "--work", site.work)
 	cmd := exec.CommandContext(t.Context(), words[0], words[1:]...)
 	cmd.Stdin = strings.NewReader(invitation.Token + "\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -208,8 +214,8 @@ func (s *federation) checkNothingLeft(t *testing.T, site *batchSite) error {
 	if queue := site.cluster.Run(site.queue...); queue != "" {
 		return fmt.Errorf("batch jobs at %s:\n%s", site.name, queue)
 	}
-	left, err := filepath.Glob(filepath.Join(site.dir, "work", "*", "meta"))
-	if err != nil || len(left) > 0 {
+	find := append(site.cluster.EnterAsAccount(), "find", site.work, "-maxdepth", "2", "-name", "meta")
+	if left, err := exec.Command(find[0], find[1:]...).CombinedOutput(); err != nil || len(left) > 0 {
 		return fmt.Errorf("folders of attempts at %s: %q %w", site.name, left, err)
 	}
 	daemons := strings.Fields("consort-agent " + site.daemons)

@@ -26,12 +26,18 @@ import (
 // results. The tables are in ways_codes_test.go and ways_table_test.go.
 func TestWaysAgree(t *testing.T) {
 	t.Parallel()
-	compareWays(t, nil, 8)
+	compareWays(t, nil, t.TempDir(), 8)
 }
 
 // TestWaysAgreeInSlurm is TestWaysAgree with the ways and habits that need a batch system.
 func TestWaysAgreeInSlurm(t *testing.T) {
-	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Lines: []string{
+	cluster := startWaysCluster(t, nil)
+	compareWays(t, cluster, cluster.Dir, 4)
+}
+
+// startWaysCluster starts Slurm for the agents of this process. daemons is as in slurmtest.Options.
+func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Daemons: daemons, Lines: []string{
 		"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE",
 		"PartitionName=narrow Nodes=ALL MaxCPUsPerNode=1",
 	}})
@@ -39,18 +45,19 @@ func TestWaysAgreeInSlurm(t *testing.T) {
 	node := strings.Fields(cluster.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0]
 	cluster.Run("scontrol", "update", "PartitionName=narrow", "Nodes="+node)
 	t.Setenv("SLURM_CONF", cluster.ConfFile)
-	compareWays(t, cluster, 4)
+	return cluster
 }
 
 // compareWays plays one round, or soakRounds with the seeds that follow. Without a cluster, the sites use local.
-func compareWays(t *testing.T, cluster *slurmtest.Cluster, soakRounds uint64) {
+// Their work folders are below shared.
+func compareWays(t *testing.T, cluster *slurmtest.Cluster, shared string, soakRounds uint64) {
 	rounds := uint64(1)
 	if *soak {
 		rounds = soakRounds
 	}
 	for round := range rounds {
 		t.Run(fmt.Sprint("seed ", *seed+round), func(t *testing.T) {
-			r := newWaysRound(t, cluster, *seed+round)
+			r := newWaysRound(t, cluster, shared, *seed+round)
 			r.take(t, alone)
 			if r.take(t, reused); t.Failed() { // before other ways have jobs that could be reused too
 				return
@@ -86,11 +93,8 @@ type task struct {
 
 func (k *task) String() string { return fmt.Sprintf("%s with %v", k.code.name, k.request) }
 
-func newWaysRound(t *testing.T, cluster *slurmtest.Cluster, seed uint64) *waysRound {
-	r := &waysRound{world: newInProcess(t), cluster: cluster, shared: t.TempDir()}
-	if cluster != nil {
-		r.shared = filepath.Join(cluster.Dir, fmt.Sprint("round", seed))
-	}
+func newWaysRound(t *testing.T, cluster *slurmtest.Cluster, shared string, seed uint64) *waysRound {
+	r := &waysRound{world: newInProcess(t), cluster: cluster, shared: filepath.Join(shared, fmt.Sprint("round", seed))}
 	u, random := r.world.userIn(t), rand.New(rand.NewPCG(seed, 0))
 	u.publishFrom(fstest.MapFS{"relay/definition.toml": {Data: []byte(relayCode)}}, "relay")
 
