@@ -84,6 +84,7 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		case <-a.watched:
 			logs.start()
 		case <-downtimeCheck:
+			a.noteSignals() // a code that waits for a child in vain does not end
 			if a.stopBeforeDowntime() {
 				downtimeCheck = nil
 			}

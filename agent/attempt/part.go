@@ -67,7 +67,8 @@ func (a *Attempt) notice(d *definition.Definition) batch.Notice {
 		return batch.Notice{}
 	}
 	p := a.data.Part
-	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step()}
+	n := batch.Notice{Signal: d.Checkpoint.Signal, Step: p.step(), Limit: p.Limit, Downtime: a.downtime()}
+	n.Latest = n.Downtime.Add(-p.Notice)
 	if p.End != "" {
 		n.After = p.Limit - p.Notice
 	}
@@ -97,13 +98,28 @@ func (a *Attempt) stopBeforeDowntime() bool {
 	return err == nil
 }
 
+// noteSignals tells the user where the batch system keeps the signals from working as usual.
+func (a *Attempt) noteSignals() {
+	if batch.IgnoresTerm(a.dir.meta()) {
+		a.notef("the code and its children were started with TERM ignored, because a preemption at this site sends TERM " +
+			`to all of them. To end a child, use KILL, or use signal = "TERM" in [checkpoint]`)
+	}
+	if batch.IsUnwatched(a.dir.meta()) {
+		a.notef("srun has failed on the node, so at a preemption the code gets its signal only after the grace time")
+	}
+}
+
 // endOfPart decides whether the code has only been stopped, so that the job continues in another attempt. It returns
 // a Failure of ClassStopped then, and nil if the attempt has ended like one of a job without checkpoints.
 func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	if d.Checkpoint == nil || a.endedByAgent() != nil {
 		return nil
 	}
+	a.noteSignals()
 	notice := batch.ReadNotice(a.dir.meta())
+	if notice == "" && a.hasStoppedItself(end, d) {
+		notice = noticeOfCode
+	}
 	_, notStarted := batch.ReadStarted(a.dir.meta())
 	switch {
 	case notStarted != nil, end.Cause == batch.Cancelled, end.Cause == batch.OutOfMemory:
@@ -136,6 +152,10 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	if err == nil && len(files) > 0 {
 		return &Failure{Class: definition.ClassStopped, Message: stopped + leftOut, HasCheckpoint: true}
 	}
+	if err == nil && notice == noticeOfCode && len(a.lease.Checkpoint) == 0 { // nothing would be lost
+		a.notef("the exit code %d means that the code has saved its state, but %v", exit, errNothingSaved)
+		return nil
+	}
 	if err == nil && d.Checkpoint.Exit == 0 && a.hasAllOutputs(d) {
 		a.notef("the code got the signal %s, wrote no checkpoint, and ended with all outputs; so it counts as finished",
 			d.Checkpoint.Signal)
@@ -143,6 +163,18 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	}
 	return failf(definition.ClassStopped, "%s, without a checkpoint: %v%s", stopped,
 		cmp.Or(err, errNothingSaved), leftOut)
+}
+
+// noticeOfCode stands for the notice of a code that has ended its part without one.
+const noticeOfCode = "code"
+
+// hasStoppedItself reports whether the code has ended with the exit code that means "saved, not finished".
+func (a *Attempt) hasStoppedItself(end batch.Record, d *definition.Definition) bool {
+	if d.Checkpoint.Exit == 0 || end.Cause != batch.Exited && end.Cause != batch.Preempted {
+		return false
+	}
+	exit, err := batch.ReadExit(a.dir.meta())
+	return err == nil && exit.Status == d.Checkpoint.Exit
 }
 
 // doubtEnd decides about a code that ends in the same way when it has saved and when it has finished, and that may have
@@ -170,6 +202,8 @@ func (a *Attempt) whyStopped(end batch.Record, notice string) string {
 		return "before a planned downtime"
 	case end.Cause == batch.Preempted:
 		return "by a preemption"
+	case notice == noticeOfCode:
+		return "by the code itself"
 	}
 	return "by the batch system"
 }

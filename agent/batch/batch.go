@@ -61,6 +61,8 @@ type Spec struct {
 	// HasCheckpoint is set for a part of a job with checkpoints. It needs a batch job of its own: its wrapper must get
 	// the signals of the batch system, and its wall time begins with it.
 	HasCheckpoint bool `json:",omitempty"`
+	// Notice is how long such a part needs to save its state. With it, the adapter asks for a warning.
+	Notice time.Duration `json:",omitempty"`
 	// OwnBatchJob forbids packing, and an array of an IDSharer. The code takes its batch job for its own, as an MPI
 	// launcher does, or a script that names its scratch folder after the id.
 	OwnBatchJob bool `json:",omitempty"`

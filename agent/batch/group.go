@@ -18,13 +18,16 @@ type kind struct {
 	resources siteapi.Resources
 	runLimit  time.Duration
 	placement string
+	notice    time.Duration
 }
 
-func (s Spec) kind() kind { return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.Key()} }
+func (s Spec) kind() kind {
+	return kind{s.Owner, s.Resources, s.RunLimit, s.Placement.Key(), s.Notice}
+}
 
-// anywhere returns the kind without its placement.
+// anywhere returns the kind without what is known only after the preparation of a job.
 func (k kind) anywhere() kind {
-	k.placement = ""
+	k.placement, k.notice = "", 0
 	return k
 }
 

@@ -21,6 +21,8 @@ before_start() {
 	unset CONSORT_STARTED
 	consort_notice=@NOTICE@
 	[ "${consort_notice:-USR1}" = USR1 ] || trap '' USR1 # launchers send it to the program too
+	[ -z "${CONSORT_IGNORE_TERM:-}" ] || trap '' TERM
+	unset CONSORT_IGNORE_TERM
 	consort_words=$(make_pipe) || return 0
 	keep_words >"$consort_words" <"$consort_words.pipe" &
 	consort_keeper=$!

@@ -16,7 +16,24 @@ const (
 	noticeFile = "notice" // has the reason why the code got the signal to save its state
 	stopFile   = "stop"   // has the reason why the agent wants that, or is empty
 
-	unansweredFile = "unanswered" // exists if Slurm did not say whether it preempts the job
+	unansweredFile  = "unanswered"   // exists if Slurm did not say whether it preempts the job
+	unwatchedFile   = "unwatched"    // exists if the step that waits for a grace time has failed
+	ignoresTermFile = "ignores-term" // exists if the code was started with TERM ignored
+)
+
+// PreemptionVariable is the environment variable in which an adapter tells the wrapper of a code with checkpoints what
+// the batch system does: some of the following words, with commas between them. Without it, the wrapper expects to be
+// the only process that gets a warning.
+const PreemptionVariable = "CONSORT_PREEMPTION"
+
+const (
+	// TermToSteps means that Slurm may begin a grace time with TERM only for the steps of the job.
+	TermToSteps = "term-to-steps"
+	// TermToCode means that all processes may get TERM before the code has had time to save. The code then starts with
+	// TERM ignored, unless that is its signal. Its children inherit that, so it is the last resort.
+	TermToCode = "term-to-code"
+	// TermToTasks is TermToCode for the tasks of a launcher.
+	TermToTasks = "term-to-tasks"
 )
 
 // The reasons for a notice.
@@ -31,6 +48,10 @@ type Notice struct {
 	Signal string        // its name without SIG, one of definition.CheckpointSignals; empty: the code has no checkpoints
 	After  time.Duration // from the start of the wrapper; 0: only on request, or after a signal of the batch system
 	Step   time.Duration // between two looks for a request; whole seconds
+
+	Limit time.Duration // from the start of the wrapper to the end of the part
+	// Downtime is the start of the next planned downtime, and may be zero. A part that starts before it ends by Latest.
+	Downtime, Latest time.Time
 }
 
 //go:embed notice.sh
@@ -42,11 +63,16 @@ func (p Program) noticeScript() string {
 	if n.Signal == "" {
 		return ""
 	}
+	sent, reaches := n.Signal, TermToCode
 	if p.HasTasks { // launchers pass only this one on; see Task.NoticeSignal
-		n.Signal = "USR1"
+		sent, reaches = "USR1", TermToTasks
 	}
-	return strings.NewReplacer("@SIGNAL@", quote(n.Signal), "@AFTER@", fmt.Sprint(n.After.Milliseconds()/10),
-		"@STEP@", fmt.Sprint(int(max(1, n.Step.Seconds())))).Replace(noticeText)
+	return strings.NewReplacer(
+		"@SIGNAL@", quote(sent), "@SIGNAL_OF_CODE@", quote(n.Signal), "@TERM_REACHES@", reaches,
+		"@AFTER@", fmt.Sprint(n.After.Milliseconds()/10), "@STEP@", fmt.Sprint(int(max(1, n.Step.Seconds()))),
+		"@LIMIT@", fmt.Sprint(int64(n.Limit.Seconds())),
+		"@DOWNTIME@", fmt.Sprint(max(0, n.Downtime.Unix())), "@LATEST@", fmt.Sprint(max(0, n.Latest.Unix())),
+	).Replace(noticeText)
 }
 
 // awaitNoticeScript returns the lines of the wrapper that follow the start of a code with checkpoints.
@@ -54,25 +80,24 @@ func (p Program) awaitNoticeScript() string {
 	if p.Notice.Signal == "" {
 		return ""
 	}
-	script := `[ -z "$caught" ] || give_notice ` + NoticeBatchSystem + "\n" // a signal came during the start
-	script += "await_notice &\nnotifier=$!\n"
-	if p.ignoresTerm() { // its own signal ends it at the run limit
-		script += `end_code() { signal_group "$1"; give_notice ` + NoticeWallTime + "; }\n"
+	script := "start_notifiers\n"
+	if p.hasOtherSignal() { // TERM would end it before it has saved
+		script += `end_code() { if [ "$1" = KILL ] || [ -e "$dir/notice" ]; then signal_group "$1"; else give_notice ` +
+			NoticeWallTime + "; fi; }\n"
 	}
 	return script
 }
 
-// ignoresTerm reports whether the code starts with TERM ignored. At a preemption, batch systems send TERM to all
-// processes of a job, which would end the code before its own signal arrives. The batch system local does not preempt.
-func (p Program) ignoresTerm() bool {
+// hasOtherSignal reports whether a code in a batch system saves at another signal than TERM. Tasks do that themselves.
+func (p Program) hasOtherSignal() bool {
 	return p.Notice.Signal != "" && p.Notice.Signal != "TERM" && p.RunLimit > 0 && !p.HasTasks
 }
 
 // command returns Args behind what lets the signal of the notice reach the code.
 func (p Program) command() []string {
 	script := ""
-	if p.ignoresTerm() {
-		script = "trap '' TERM; "
+	if p.hasOtherSignal() {
+		script = `[ -z "${CONSORT_IGNORE_TERM:-}" ] || trap '' TERM; unset CONSORT_IGNORE_TERM; `
 	}
 	if p.Notice.Signal == "INT" { // a shell starts background processes with INT ignored
 		const restore = "/usr/bin/env --default-signal=INT"
@@ -102,7 +127,15 @@ func ReadNotice(dir string) string {
 }
 
 // MayBePreempted reports whether the wrapper could not find out if Slurm has asked the steps of the job to save and end.
-func MayBePreempted(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, unansweredFile))
+func MayBePreempted(dir string) bool { return hasFile(dir, unansweredFile) }
+
+// IsUnwatched reports whether the wrapper could not wait for the start of a grace time.
+func IsUnwatched(dir string) bool { return hasFile(dir, unwatchedFile) }
+
+// IgnoresTerm reports whether the wrapper has started the code with TERM ignored.
+func IgnoresTerm(dir string) bool { return hasFile(dir, ignoresTermFile) }
+
+func hasFile(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
 	return err == nil
 }

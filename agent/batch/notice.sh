@@ -5,6 +5,11 @@ notice_at=                              # stays empty if the part lasts until th
 read_clock
 [ "$notice_after" = 0 ] || notice_at=$((now + notice_after))
 
+part_start=$(date +%s) part_limit=@LIMIT@ downtime=@DOWNTIME@ latest=@LATEST@ # in seconds
+part_end=$((part_start + part_limit))
+[ "$downtime" -le "$part_start" ] || [ "$part_end" -le "$latest" ] || part_end=$latest
+set -- "$@" CONSORT_PART_END="$part_end"
+
 # give_notice WHY: asks the code once to save its state. The file is first, because the code may end at once.
 give_notice() {
 	[ ! -e "$dir/notice" ] || return 0
@@ -22,6 +27,17 @@ trap 'warned TERM' TERM
 trap 'warned USR1' USR1
 trap 'warned USR2' USR2
 trap 'warned XCPU' XCPU
+
+# expects WORD: whether the adapter has named one of the habits of a batch system that notice.go lists.
+expects() {
+	case ,${CONSORT_PREEMPTION:-}, in *,"$1",*) return 0 ;; esac
+	return 1
+}
+own_signal=@SIGNAL_OF_CODE@
+if [ "$own_signal" != TERM ] && expects @TERM_REACHES@; then
+	command : >"$dir/ignores-term"
+	set -- "$@" CONSORT_IGNORE_TERM=yes
+fi
 
 # await_notice: gives the notice at its time, or when the agent asks for it. The file of that request exists from the
 # start, because NFS would remember for a while that it is missing.
@@ -44,14 +60,53 @@ await_notice() {
 	done
 }
 
-# ask_about_preemption: at the start of a grace time, Slurm signals only the steps of a job. So a script can end because
-# its srun has saved, although this wrapper has got no signal.
+# with_slurm COMMAND...: prefers the agent's version of Slurm's commands to one in /usr/bin.
+with_slurm() (
+	PATH=${srun:+${srun%/*}:}$PATH
+	"$@"
+)
+
+# is_preempted: asks Slurm whether a grace time has begun. The status is 2 if there is no answer.
+is_preempted() {
+	when=$(with_slurm squeue --noheader --jobs="$id" --Format=PreemptTime) || return 2
+	case $when in *[0-9]*) return 0 ;; esac
+	return 1
+}
+
+# await_grace_time: at the start of a grace time, Slurm sends TERM only to the steps of a job, so an idle step waits for
+# it. The kind of step that salloc uses for its shell takes neither resources nor a number from the steps of the code.
+# Slurm ends it with the job.
+await_grace_time() {
+	trap '' HUP USR1 USR2 XCPU
+	cd / || return
+	while :; do
+		with_slurm srun --interactive --nodes=1 --ntasks=1 --mpi=none --quiet /bin/sh -c \
+			'trap "" HUP INT QUIT USR1 USR2 XCPU ALRM; exec sleep 2000000000' </dev/null >/dev/null 2>&1
+		status=$?
+		[ ! -e "$dir/notice" ] || return 0
+		[ "$status" = 143 ] || break
+		is_preempted # the code may have signalled its own steps
+		[ "$?" = 1 ] || { give_notice batch-system; return 0; }
+	done
+	command : >"$dir/unwatched"
+}
+
+# ask_about_preemption: a script can end because its srun has saved in a grace time, before this wrapper knows of it.
 ask_about_preemption() {
 	[ ! -e "$dir/notice" ] && [ -n "${SLURM_JOB_ID:-}" ] || return 0
-	PATH=$PATH${srun:+:${srun%/*}}
-	if when=$(squeue --noheader --jobs="$id" --Format=PreemptTime); then
-		case $when in *[0-9]*) echo batch-system >"$dir/notice" ;; esac
-	elif command -v srun >/dev/null; then
-		command : >"$dir/unanswered"
-	fi
+	is_preempted
+	case $? in
+	0) echo batch-system >"$dir/notice" ;;
+	2) ! with_slurm command -v srun >/dev/null || command : >"$dir/unanswered" ;;
+	esac
+}
+
+# start_notifiers: runs after the start of the code.
+start_notifiers() {
+	[ -z "$caught" ] || give_notice batch-system # a signal came during the start
+	await_notice &
+	notifier=$!
+	expects term-to-steps || return 0
+	await_grace_time &
+	notifier="$notifier $!"
 }

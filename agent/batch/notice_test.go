@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,6 +42,9 @@ func TestNotice(t *testing.T) {
 				a := newAttempt(t, shell, "sh", "-c", "trap 'exit 85' "+c.signal+"; "+awaitsTrap+
 					`; : >up; while :; do sleep 0.05; if [ -e term ]; then kill $$; : >survived; fi; done`)
 				a.Notice, a.RunLimit = Notice{Signal: c.signal}, 10*time.Minute
+				if name == "TERM to all" {
+					a.shell = slices.Concat([]string{"env", PreemptionVariable + "=" + TermToCode}, shell)
+				}
 				if a.HasTasks = name == "task"; a.HasTasks {
 					a.Args = slices.Concat([]string{"sh", "-c", passesUSR1, "launcher"}, shell,
 						Task{Dir: a.dir, OK: []int{0, 85}, NoticeSignal: c.signal}.Command()[1:], a.Args)
@@ -59,6 +64,42 @@ func TestNotice(t *testing.T) {
 			})
 		}
 	})
+}
+
+// TestSignalAtRunLimit: a code can end its children with TERM, and still gets its own signal at the run limit.
+func TestSignalAtRunLimit(t *testing.T) {
+	t.Parallel()
+	a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c",
+		`trap 'sh -c "kill \$\$"; exit $(($? - 100))' USR1; while :; do sleep 0.05; done`)
+	a.Notice, a.RunLimit = Notice{Signal: "USR1"}, 4*time.Second
+	if err := RequestNotice(a.dir, ""); err != nil {
+		t.Fatal(err)
+	}
+	if status, why := a.run(t).Status, ReadNotice(a.dir); status != 43 || why != NoticeWallTime {
+		t.Errorf("status %d after the notice %q, want 43 for a child that TERM has ended, at the wall time", status, why)
+	}
+}
+
+// TestPartEnd: the time counts from the start of the wrapper, which may be long after it was written.
+func TestPartEnd(t *testing.T) {
+	t.Parallel()
+	now := time.Now().Truncate(time.Second)
+	for _, c := range []struct{ downtime, want time.Duration }{
+		{-time.Minute, time.Hour}, {30 * time.Minute, 25 * time.Minute}, {2 * time.Hour, time.Hour},
+	} {
+		a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c", "echo $CONSORT_PART_END >end")
+		start := now.Add(c.downtime)
+		a.Notice = Notice{Signal: "TERM", Limit: time.Hour, Downtime: start, Latest: start.Add(-5 * time.Minute)}
+		if err := RequestNotice(a.dir, ""); err != nil {
+			t.Fatal(err)
+		}
+		a.run(t)
+		text, _ := os.ReadFile(filepath.Join(a.WorkDir, "end"))
+		end, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		if err != nil || end < now.Add(c.want).Unix() || end > time.Now().Add(c.want).Unix() {
+			t.Errorf("with a downtime in %v, the part ends at %q, want %v after %d", c.downtime, text, c.want, now.Unix())
+		}
+	}
 }
 
 // TestSqueueFails: a script whose step has saved in a grace time ends like one that has finished.

@@ -138,7 +138,7 @@ pid=$!
 @WATCH@
 await_code
 [ -z "$sampler" ] || kill "$sampler" 2>/dev/null
-[ -z "$notifier" ] || kill "$notifier" 2>/dev/null
+for process in $notifier; do kill "$process" 2>/dev/null; done
 [ "$nodes" = 1 ] || refresh
 [ -z "$has_tasks" ] || read_task_status
 

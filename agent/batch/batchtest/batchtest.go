@@ -103,17 +103,22 @@ func NewSpec(t testing.TB, dir, script string) batch.Spec {
 // NewSpecWith is like NewSpec, but the script gets variables of the batch system.
 func NewSpecWith(t testing.TB, dir string, variables batch.Variables, script string) batch.Spec {
 	t.Helper()
+	return newSpec(t, dir, script, batch.Program{Variables: variables})
+}
+
+// newSpec completes a program that runs a script, and returns its job.
+func newSpec(t testing.TB, dir, script string, p batch.Program) batch.Spec {
+	t.Helper()
 	job := ids.NewJob(time.Now())
 	dir = filepath.Join(dir, job)
 	work := filepath.Join(dir, "work")
 	if err := os.MkdirAll(work, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	wrapper, err := batch.WriteWrapper(dir, batch.Program{
-		Job: job, Epoch: 1, Args: []string{"/bin/sh", "-c", script}, Env: []string{"PATH=/usr/bin:/bin"},
-		WorkDir: work, Stdout: filepath.Join(dir, "stdout"), Stderr: filepath.Join(dir, "stderr"),
-		Variables: variables,
-	})
+	p.Job, p.Epoch, p.WorkDir, p.Env = job, 1, work, []string{"PATH=/usr/bin:/bin"}
+	p.Args = append(p.Args, "/bin/sh", "-c", script)
+	p.Stdout, p.Stderr = filepath.Join(dir, "stdout"), filepath.Join(dir, "stderr")
+	wrapper, err := batch.WriteWrapper(dir, p)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -271,4 +271,6 @@ func TestGraceTime(t *testing.T) {
 	cluster.Run("sbatch", "-p", "strong", "-c", "8", "--mem=100", "-o", "/dev/null", "--wrap", "true")
 	checkEnd(signalled, batch.Preempted)
 	checkEnd(failing, batch.Preempted)
+
+	t.Run("Parts", func(t *testing.T) { preemptParts(t, cluster.For(t), true, true) })
 }

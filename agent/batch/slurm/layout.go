@@ -24,6 +24,8 @@ type configuration struct {
 	partitions map[string]record // by name
 	qos        map[string]record // of the partitions, by name
 	nodes      []record
+
+	signalsChildren bool // SignalChildrenProcesses in cgroup.conf, which scontrol does not show
 }
 
 // record has the values that scontrol shows of one thing.
@@ -96,6 +98,8 @@ func (s *System) readConfiguration(ctx context.Context) (c configuration, err er
 	if c.global = parseConfig(out); c.global["SelectType"] == "" {
 		return c, unreadable("scontrol show config", out)
 	}
+
+	c.signalsChildren = signalsChildren(c.global["SLURM_CONF"])
 
 	partitions, err := s.show(ctx, "PartitionName", "partition")
 	if err != nil {

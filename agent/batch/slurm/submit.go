@@ -47,7 +47,9 @@ func (s *System) sbatch(ctx context.Context, spec batch.Spec, more ...string) (s
 func (l *layout) command(spec batch.Spec, s Settings, more ...string) program.Command {
 	spec.Placement.Partition = cmp.Or(spec.Placement.Partition, s.Environment["SBATCH_PARTITION"])
 	q := l.request(spec, s)
-	args := slices.Concat(options(spec), q.options)
+	warning := l.warning(spec, s)
+	args := slices.Concat(warning.options, options(spec), q.options) // the policy can replace the warning
+	q.variables = append(q.variables, warning.variables...)
 	if wall := l.wallTime(spec); wall != "" {
 		args = append(args, "--time="+wall)
 	}

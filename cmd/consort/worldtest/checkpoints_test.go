@@ -251,6 +251,43 @@ while :; do sleep 0.2; done
 	w.wantIn(shown, "ended with 0 instead of 85; so it counts as finished")
 }
 
+// TestCodeEndsPart: a code that watches the clock ends with the exit code for "saved", without a signal.
+func TestCodeEndsPart(t *testing.T) {
+	t.Parallel()
+	const source = `format = 2
+name = "clock"
+version = "1"
+title = "Clock"
+files = ["run.sh"]
+duration = { default = "10d" }
+parameter = [{ name = "saves", type = "int" }]
+output = [{ name = "trace", main = true, file = "trace" }]
+run.command = ["sh", "run.sh", "{param.saves}"]
+resources.memory = "50 MiB"
+checkpoint = { files = ["trace"], signal = "USR1", notice = "2s", exit = 85 }
+`
+	const script = `left=$((CONSORT_PART_END - $(date +%s)))
+[ $left -gt 3000 ] && [ $left -le 3600 ] || { echo "$left s are left, want an hour" >&2; exit 1; }
+[ $CONSORT_EPOCH -le $1 ] || exit 85
+echo $CONSORT_EPOCH >>trace
+[ $CONSORT_EPOCH = 3 ] || exit 85
+`
+	files := fstest.MapFS{"clock/definition.toml": {Data: []byte(source)}, "clock/run.sh": {Data: []byte(script)}}
+	w := newPartsWorld(t, files, "clock")
+	w.addSite("long", allowFor("clock", time.Hour), nil)
+	always, once, never := w.run("clock", "saves", "3"), w.run("clock", "saves", "1"), w.run("clock", "saves", "0")
+
+	w.wantTrace(always, "1\n2\n3\n")
+	w.wantIn(w.job(always).Attempts[0].Stopped, "stopped by the code itself")
+
+	w.waitForPhase(once, uws.Held)
+	if j := w.job(once); len(j.Attempts) != 4 || j.Checkpoint == nil {
+		t.Errorf("the job has %d attempts and %+v, want 4 and its first checkpoint", len(j.Attempts), j.Checkpoint)
+	}
+	w.wait(never, uws.Error)
+	w.wantIn(w.consort("job", "get", never.ID), "wrote none of its checkpoint files")
+}
+
 // TestCheckpointKeepsFiles compares what a code has left in one part with what it finds in the next.
 func TestCheckpointKeepsFiles(t *testing.T) {
 	t.Parallel()
@@ -314,25 +351,34 @@ func backupHas(t *testing.T, path, content string) (found bool) {
 }
 
 // TestCheckpointAtPreemption: Slurm sends TERM to all processes, and the code must get USR1. With a grace time, Slurm
-// signals only the step of a script, which then ends with success.
+// signals only the steps: the idle one of the wrapper, and that of a script, which then ends with success.
 func TestCheckpointAtPreemption(t *testing.T) {
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Lines: []string{
 		"PreemptType=preempt/partition_prio", "PreemptMode=CANCEL", "KillWait=100",
+		"ProctrackType=proctrack/linuxproc",
 		"PartitionName=strong Nodes=ALL PriorityTier=100 PreemptMode=OFF",
 	}})
 	t.Setenv("SLURM_CONF", cluster.ConfFile)
 	w := newPartsWorld(t, os.DirFS("testdata/checkpoints"), "count")
 	w.addSite("weak", allowFor("count", 0), cluster)
 
-	preempt := func(action, want string) {
+	preempt := func(action, want string) userapi.Ref {
 		job := w.run("count", "RUNSITE", "weak", "parts", "2", "first", action)
 		w.readLogUntil(job, "stdout", "ready")
+		eventually(t, "the job has its idle step", func() error {
+			if n := cluster.IdleSteps(); n != 1 {
+				return fmt.Errorf("it has %d", n)
+			}
+			return nil
+		})
 		cluster.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
 		w.wantTrace(job, "1\n2\n")
 		w.wantIn(w.job(job).Attempts[0].Stopped, want)
+		return job
 	}
-	preempt("saves", "by a preemption")
+	w.wantIn(w.consort("job", "get", preempt("saves", "by a preemption").ID), "started with TERM ignored")
 	cluster.Run("scontrol", "update", "PartitionName=main", "GraceTime=600")
+	preempt("saves", "by the batch system")
 	preempt("steps", "by the batch system")
 }
 

@@ -62,6 +62,7 @@ echo "task $SLURM_PROCID in $PWD with modules $LOADEDMODULES and $OMP_NUM_THREAD
 [ -z "$CONDA_PREFIX" ] || python -c 'import erfa; print(erfa.__file__)'
 cat "$CONSORT_PARAMS" "$@" && : >"$HOME/a" && : >"$TMPDIR/a"
 [ "${#TMPDIR}" -gt 50 ] || echo "short TMPDIR"
+[ -z "$CONSORT_PART_END" ] || echo "end of the part"
 cd "$XDG_CACHE_HOME/astropy" && : >a && echo "cache in $PWD"
 (sleep 1; echo "late line") &
 `
@@ -123,7 +124,8 @@ func (u *user) checkContainer(dir string) {
 		u.Fatalf("%v: %s", err, out)
 	}
 	digest, other := strings.TrimSpace(string(out)), "sha256:"+strings.Repeat("0", 64)
-	u.publishSky("pinned", `, image = "sky@`+digest+`"`, ", nodes = 2, tasks = 2", `launcher = "mpi"`)
+	u.publishSky("pinned", `, image = "sky@`+digest+`"`, ", nodes = 2, tasks = 2",
+		"launcher = 'mpi'\n[checkpoint]\nfiles = ['state']\nsignal = 'USR1'\nexit = 85")
 
 	sky := policy.Software{Container: policy.Charliecloud, From: dir + "/sky", Image: other}
 	u.provideSky(sky)
@@ -146,7 +148,7 @@ func (u *user) checkContainer(dir string) {
 	const inImage = "sky 3.3 at /opt/sky/sky from image on sky-image"
 	u.wantReport(job, 0, inImage, "in /consort/work", "from the archive", "cache in /consort/home/.cache")
 	u.wantParts(u.mustGet(jobPath(job, "/provjson")), digest, "sky 3.3")
-	u.wantReport(pinned, 1, inImage, "task 1", "late line")
+	u.wantReport(pinned, 1, inImage, "task 1", "late line", "end of the part")
 	if r := u.doctorOfSky(); !r.OK {
 		u.Errorf("%+v", r)
 	}
@@ -154,8 +156,12 @@ func (u *user) checkContainer(dir string) {
 
 func (u *user) publishSky(name, software, resources, run string) {
 	u.Helper()
+	source := fmt.Sprintf(skyDefinition, name, software, resources, run)
+	if strings.Contains(run, "[checkpoint]") {
+		source = strings.Replace(source, "format = 1", "format = 2", 1)
+	}
 	u.publishFrom(fstest.MapFS{
-		definition.MainFile: {Data: fmt.Appendf(nil, skyDefinition, name, software, resources, run)},
+		definition.MainFile: {Data: []byte(source)},
 		"report.sh":         {Data: []byte(skyScript)},
 	}, ".")
 }

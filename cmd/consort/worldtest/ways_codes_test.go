@@ -45,6 +45,12 @@ cat "$TMPDIR"/worker*; echo $CONSORT_CORES $OMP_NUM_THREADS`,
 		want: func(r request) string { return fmt.Sprintf("1 %d\n2 %[1]d\n3 %[1]d\n1 1\n", r.n) },
 	},
 	{
+		name: "ends its own child",
+		print: `mkfifo "$TMPDIR/born"; sh -c 'echo >"$TMPDIR/born"; exec sleep 20' & read _ <"$TMPDIR/born"
+kill $!; wait $! || echo $?`,
+		want: func(request) string { return "143\n" },
+	},
+	{
 		name:  "settings at home",
 		print: `echo $n >>"$HOME/.settings"; cat "$HOME/.settings"`,
 		want:  request.lineOfN,

@@ -3,6 +3,7 @@ package slurmtest
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -69,4 +70,18 @@ func (c *Cluster) NeedCgroups(t testing.TB) {
 	if !strings.Contains(c.For(t).Run("cat", c.ConfFile), "proctrack/cgroup") {
 		testenv.Skip(t, "needs root and control groups of version 1, for Slurm to end all processes of a job")
 	}
+}
+
+// IdleSteps counts the steps that are ready for the start of a grace time.
+func (c *Cluster) IdleSteps() (n int) {
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	for _, p := range processes {
+		if command, _ := os.ReadFile(p + "/cmdline"); string(command) != "sleep\x002000000000\x00" {
+			continue
+		}
+		if variables, _ := os.ReadFile(p + "/environ"); strings.Contains(string(variables), "="+c.ConfFile+"\x00") {
+			n++
+		}
+	}
+	return n
 }

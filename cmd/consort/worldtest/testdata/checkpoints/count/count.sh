@@ -14,5 +14,5 @@ echo "$CONSORT_EPOCH" >>state/trace
 echo "trace: $(paste -s -d ' ' state/trace)"
 [ "$(wc -l <state/trace)" -lt "$3" ] || exit 0
 waits='echo ready | tee ready; while :; do sleep 0.2; done'
-[ "$action" != steps ] || exec srun sh -c "trap 'exit 0' TERM; $waits"
+[ "$action" != steps ] || exec srun sh -c "trap 'exit 0' TERM USR1; $waits"
 eval "$waits"
