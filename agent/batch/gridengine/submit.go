@@ -99,7 +99,8 @@ func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id 
 // notInOwner are the characters that are replaced in the name of an owner.
 var notInOwner = regexp.MustCompile(`[^\w@.-]`)
 
-// options returns the options of qsub, except those for resources.
+// options returns the options of qsub, except those for resources. A job with checkpoints has no -notify: before a
+// suspension, which loses nothing, that would send USR1 to all of its processes, and so end its workers.
 func options(spec batch.Spec) []string {
 	p := spec.Placement
 	args := strings.Fields(strings.Join(p.Options, " "))

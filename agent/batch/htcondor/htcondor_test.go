@@ -61,14 +61,15 @@ func cannotStart(t *testing.T, s *System, _ *sitetest.Site) {
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	o := sitetest.Options{Settings: []string{"CPUS=16", "GPUS=2", "EXTRA=MAX_JOBS_PER_SUBMISSION = 2\n" +
-		"SUBMIT_REQUIREMENT_NAMES = Known\nSUBMIT_REQUIREMENT_Known = Project =!= 0\nSTART = TARGET.Wait =!= true"}}
+		"SUBMIT_REQUIREMENT_NAMES = Known\nSUBMIT_REQUIREMENT_Known = Project =!= 0\nSTART = TARGET.Wait =!= true\n" +
+		"MaxJobRetirementTime = ifThenElse(TARGET.Retires =?= true, 3600, 0)"}}
 	sitetest.AsAccount(t, sitetest.HTCondor, o, func(t *testing.T, site *sitetest.Site) {
 		s := newSystem(t)
 		checkHealthy(t, s)
 		t.Run("Jobs", func(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, *System, *sitetest.Site){
 				"Resources": resources, "Refused": refused, "CannotStart": cannotStart, "Evicted": evicted,
-				"Held": heldAndReleased, "Removed": removedByAdministrator,
+				"Held": heldAndReleased, "Removed": removedByAdministrator, "Warned": warned,
 			} {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
@@ -155,6 +156,16 @@ func evicted(t *testing.T, s *System, site *sitetest.Site) {
 	if starts := site.Run("condor_history", j.Ref().ID, "-af", "NumJobStarts"); starts != "1" {
 		t.Errorf("HTCondor has started the job %s times", starts)
 	}
+}
+
+// warned: the code needs longer to save than the 3 s that the machine gives by itself.
+func warned(t *testing.T, s *System, site *sitetest.Site) {
+	spec := batchtest.NewPart(t, t.TempDir(), batchtest.EndsChild+batchtest.Saves(6), batch.Program{})
+	spec.Placement.Options = []string{"+Retires = true"}
+	j := batchtest.Track(t, s, spec)
+	j.Output("up")
+	site.Run("condor_vacate_job", j.Ref().ID)
+	j.WaitSaved()
 }
 
 func heldAndReleased(t *testing.T, s *System, site *sitetest.Site) {

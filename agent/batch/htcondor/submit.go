@@ -92,10 +92,16 @@ const withoutFolder = "JobStatus == 5 && HoldReasonCode =?= 7 && " +
 // notInOwner are the characters that are replaced in the name of an owner.
 var notInOwner = regexp.MustCompile(`[^\pL\pN@._:/ -]`)
 
-// description returns the submit description. The last of two equal commands counts, so the policy's come first.
+// description returns the submit description. The last of two equal commands counts, so the policy's come
+// before those that it must not replace.
 func description(spec batch.Spec, size int) string {
-	lines := slices.Clone(spec.Placement.Options)
+	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if spec.Notice > 0 { // the time from TERM to KILL; HTCondor takes what exceeds the machine's from the retirement time
+		add("job_max_vacate_time = max({%.0f, TARGET.MachineMaxVacateTime ?: 0})", spec.Notice.Seconds())
+		add("want_graceful_removal = true")
+	}
+	lines = append(lines, spec.Placement.Options...)
 	if spec.Placement.Account != "" {
 		add("accounting_group = %s", spec.Placement.Account)
 	}

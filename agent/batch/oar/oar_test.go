@@ -46,6 +46,7 @@ func TestOAR(t *testing.T) {
 		}
 		batchtest.Run(t, fixture)
 		withAgent.Wait()
+		t.Run("Warned", func(t *testing.T) { testWarned(t, system) })
 		t.Run("Faults", func(t *testing.T) { testFaults(t, system, site.For(t)) })
 	})
 }
@@ -98,6 +99,20 @@ func startAgent(t *testing.T, c *agenttest.Coordinator, rule string) {
 		}
 	})
 	t.Cleanup(running.Wait)
+}
+
+// testWarned: a best-effort job with checkpoints saves before it yields its node.
+func testWarned(t *testing.T, system batch.System) {
+	run := func(spec batch.Spec, options ...string) batchtest.Tracked {
+		spec.Resources.Cores, spec.Placement.Options = 2, append(options, "--property=network_address='127.0.0.2'")
+		return batchtest.Track(t, system, spec)
+	}
+	part := run(batchtest.NewPart(t, t.TempDir(), batchtest.EndsChild+batchtest.Saves(5), batch.Program{}),
+		"--type=besteffort")
+	part.Output("up")
+	other := run(batchtest.NewSpec(t, t.TempDir(), "true"))
+	part.WaitSaved()
+	other.WaitEnd(batch.Exited)
 }
 
 // testFaults ends jobs on the second node from outside, and submits one while the server is down.

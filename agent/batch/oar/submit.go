@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"consort/agent/batch"
 	"consort/agent/batch/program"
@@ -42,6 +44,7 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 			return nil, fmt.Errorf("%w: %w", batch.ErrBusy, err)
 		}
 	}
+	warning := addWarning(&spec)
 	wanted, err := request(spec, *s.nodes.Load())
 	if err != nil {
 		return nil, err
@@ -50,12 +53,29 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 	args := append([]string{
 		"--name=" + spec.Name, "--resource=" + wanted, "--array=" + strconv.Itoa(size),
 		"--directory=" + spec.Dir, "--stdout=" + batch.LogFile, "--stderr=" + batch.LogFile,
-	}, spec.Placement.Options...)
+	}, slices.Concat(warning, spec.Placement.Options)...)
 	if account := spec.Placement.Account; account != "" {
 		args = append(args, "--project="+account)
 	}
 	args = append(args, "exec env CONSORT_BATCH_ID=$OAR_JOB_ID /bin/sh "+spec.Wrapper)
 	return submittedIDs(s.runner.Run(ctx, program.Command{Name: "oarsub", Args: args, IsSubmit: true}), size)
+}
+
+var bestEffort = regexp.MustCompile(`^--(type|queue)=\s*besteffort\b`)
+
+// addWarning returns the options with which OAR sends USR2 to a best-effort job, and waits before it kills the job. OAR
+// also sends it that long before the end of the wall time. So that grows, unless the Tracker has had to shorten it.
+func addWarning(spec *batch.Spec) []string {
+	if spec.Notice == 0 || !slices.ContainsFunc(spec.Placement.Options, bestEffort.MatchString) {
+		return nil
+	}
+	wait := spec.Notice
+	if spec.WallTime > spec.RunLimit {
+		spec.WallTime += wait
+	} else if spec.WallTime > 0 {
+		wait = min(wait, spec.WallTime/2)
+	}
+	return []string{fmt.Sprintf("--checkpoint=%.0f", wait.Seconds()), fmt.Sprintf("--signal=%d", syscall.SIGUSR2)}
 }
 
 // request returns the value of the option --resource. OAR reserves cores, but no memory. So a job gets as many cores
