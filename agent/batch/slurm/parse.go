@@ -3,6 +3,7 @@ package slurm
 import (
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -62,12 +63,19 @@ var isState = regexp.MustCompile(`^[A-Z_]{3,}$`).MatchString
 
 func parseQueue(out string) []batch.Status {
 	var list []batch.Status
-	for _, f := range records(out, 7) {
+	all := records(out, 7)
+	isIdle := !slices.ContainsFunc(all, func(f []string) bool {
+		return idPattern.MatchString(f[0]) && f[2] != "PENDING" && causes[f[2]] == ""
+	})
+	for _, f := range all {
 		if !idPattern.MatchString(f[0]) || !batch.ValidName(f[1]) {
 			continue // not a job of an agent
 		}
 		st := batch.Status{Ref: batch.Ref{ID: f[0], Name: f[1], Index: indexOf(f[0])}, Reason: f[3]}
 		st.State, st.Cause = state(f[2], f[3])
+		if isIdle && st.State == batch.Queued && userLimit.MatchString(f[3]) { // so the job alone exceeds it
+			st.State = batch.Stuck
+		}
 		if st.Reason == "None" || st.Cause == batch.Cancelled && !stuckReason.MatchString(st.Reason) {
 			st.Reason = "" // that of a cancelled job is why it waited before
 		}
@@ -129,6 +137,9 @@ var causes = map[string]batch.Cause{
 
 var (
 	heldReason = regexp.MustCompile(`^JobHeld(User|Admin)$|requeued in held state`)
+
+	// userLimit are the reasons for a limit on the resources of all running jobs of a user.
+	userLimit = regexp.MustCompile(`^QOSMax(Cpu|Node|Memory|GRES|Billing)PerUser(Limit)?$`)
 
 	// stuckReason are reasons that end only when a person changes the job or the site's limits.
 	stuckReason = regexp.MustCompile(`^(BadConstraints|Partition(TimeLimit|NodeLimit|Config)|DependencyNeverSatisfied|` +

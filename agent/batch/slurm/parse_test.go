@@ -251,3 +251,18 @@ func TestExplain(t *testing.T) {
 		}
 	}
 }
+
+// TestLimitOfUser: a job that waits for a limit of the user while no other one runs is too large by itself.
+func TestLimitOfUser(t *testing.T) {
+	line := func(id, name, state, reason string) string {
+		return recordMark + strings.Join([]string{id, name, state, reason, "n/a", "N/A", "0:00"}, fieldMark) + "\n"
+	}
+	for other, want := range map[string]batch.State{
+		"RUNNING": batch.Queued, "COMPLETING": batch.Queued, "PENDING": batch.Stuck, "COMPLETED": batch.Stuck,
+	} {
+		list := parseQueue(line("1", "a", "PENDING", "QOSMaxCpuPerUserLimit") + line("2", "not ours", other, "None"))
+		if len(list) != 1 || list[0].State != want {
+			t.Errorf("next to a job that is %s: %+v, want %s", other, list, want)
+		}
+	}
+}
