@@ -26,13 +26,14 @@ const (
 // watchFiles looks for the files started and exit of all jobs, because the batch system reports a start and an end
 // late, and must not be asked often.
 func (t *Tracker) watchFiles(ctx context.Context) {
+	reader := newsReader{folder: filepath.Join(t.cfg.Work, newsFolder)}
 	for retry.Sleep(ctx, lookGap) == nil {
 		if len(t.all(func(j *Job) bool { return !j.verdict.Record.Ended })) == 0 {
 			continue
 		}
 		var news map[string]bool
 		if t.cfg.Work != "" && !t.direct {
-			news = takeNews(t.cfg.Work)
+			news = reader.take()
 		}
 		for _, j := range t.dueForLook(news) {
 			t.look(j)
@@ -47,17 +48,28 @@ func (t *Tracker) dueForLook(news map[string]bool) (due []*Job) {
 	var idle []*Job
 	for _, j := range t.jobs {
 		j.hasNews = j.hasNews || len(news) > 0 && news[j.spec.key()]
-		isOverdue := !j.goneSince.IsZero() || j.codeEnded
-		switch since := time.Since(j.lookedAt); {
+		switch {
 		case !j.submitted || j.verdict.Record.Ended:
-		case j.hasNews, !t.direct && (t.cfg.Work == "" || isOverdue && (since >= endLookGap || j.lookedAt.Before(j.goneSince))):
+		case j.hasNews, !t.direct && (t.cfg.Work == "" || j.isExitOverdue()):
 			j.hasNews, due = false, append(due, j)
-		case since >= t.cfg.QueryGap && (j.lookedAt.IsZero() || j.evidence.started != nil || !j.evidence.status.State.waits()):
+		case time.Since(j.lookedAt) >= t.cfg.QueryGap && j.mayRun():
 			idle = append(idle, j)
 		}
 	}
 	slices.SortFunc(idle, func(a, b *Job) int { return a.lookedAt.Compare(b.lookedAt) })
 	return append(due, idle[:min(len(idle), maxIdleLooks)]...)
+}
+
+// isExitOverdue reports whether the code has ended or the job is gone, and it is time to look for the file exit again.
+// The caller holds mu.
+func (j *Job) isExitOverdue() bool {
+	hasEnded := j.codeEnded || !j.goneSince.IsZero()
+	return j.lookedAt.Before(j.goneSince) || hasEnded && time.Since(j.lookedAt) >= endLookGap
+}
+
+// mayRun is false for a job that is known to wait in the queue. The caller holds mu.
+func (j *Job) mayRun() bool {
+	return j.lookedAt.IsZero() || j.evidence.started != nil || !j.evidence.status.State.waits()
 }
 
 // look reads the files of the job's wrapper if the next one exists, or if the batch system says that the job is gone.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"consort/agent/jobfile"
 )
@@ -18,15 +19,38 @@ const newsFolder = "news"
 // maxNews is how many of these files are read at once. A code can create any number.
 const maxNews = 1000
 
+// timeStep is how long a folder may keep its time although it changes. Some file systems have only whole seconds.
+const timeStep = time.Second + lookGap
+
 // newsOf returns the path of newsFolder for the wrapper in the folder dir.
 func newsOf(dir string) string { return filepath.Join(dir, "../..", newsFolder) }
 
-// takeNews returns the Spec.key of the jobs that have news, and removes their files.
-func takeNews(work string) map[string]bool {
-	folder := filepath.Join(work, newsFolder)
-	if _, err := jobfile.Refresh(folder); errors.Is(err, fs.ErrNotExist) {
-		_ = os.Mkdir(folder, 0o700) // the next call tries again
+// newsReader reads a newsFolder.
+type newsReader struct {
+	folder   string
+	modified time.Time // of the folder, by the clock of its file system
+	changed  time.Time // when that time was last seen to change
+}
+
+// take returns the Spec.key of the jobs that have news, and removes their files.
+func (r *newsReader) take() map[string]bool {
+	info, err := jobfile.Refresh(r.folder)
+	if errors.Is(err, fs.ErrNotExist) {
+		_ = os.Mkdir(r.folder, 0o700) // the next call tries again
 	}
+	if err != nil {
+		return nil
+	}
+	if !info.ModTime().Equal(r.modified) {
+		r.modified, r.changed = info.ModTime(), time.Now()
+	}
+	if time.Since(r.changed) > timeStep {
+		return nil
+	}
+	return takeNames(r.folder)
+}
+
+func takeNames(folder string) map[string]bool {
 	root, err := jobfile.OpenFolder(folder, folder)
 	if err != nil {
 		return nil

@@ -28,7 +28,8 @@ var (
 // outputsScript returns the part of the wrapper that writes the code's files to disk. Files other than outputs count
 // too, because the code may have computed its results from them.
 func (p Program) outputsScript() string {
-	own := slices.DeleteFunc([]string{p.WorkDir, p.Stdout, p.Stderr, p.TmpDir, p.Home}, func(s string) bool { return s == "" })
+	own := []string{p.WorkDir, p.Stdout, p.Stderr, p.TmpDir, p.Home}
+	own = slices.DeleteFunc(own, func(path string) bool { return path == "" })
 	return strings.NewReplacer("@REFUSED@", quote(refusedText), "@OWN@", quoteAll(own)).Replace(outputsText)
 }
 

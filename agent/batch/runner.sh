@@ -46,9 +46,8 @@ read_ticket() {
 take_tickets() {
 	[ -d "$tickets" ] || command : <"$work/packs" # on NFS, only opening a folder shows new files at once
 	set -- "$tickets"/*,*
-	if [ $((now - born)) -ge "$turn" ] && command : <"$pack" && [ -e "$pack/yield" ] || [ $((now - born)) -ge "$window" ]; then
-		is_open=
-	fi
+	[ $((now - born)) -lt "$window" ] || is_open=
+	if [ $((now - born)) -ge "$turn" ] && command : <"$pack" && [ -e "$pack/yield" ]; then is_open=; fi
 	for ticket; do
 		[ -n "$is_open" ] && [ -n "$free" ] || return 0
 		IFS=,

@@ -238,7 +238,9 @@ func (w *tracked) write(j *Job, name, text string) {
 	if err := os.WriteFile(filepath.Join(j.spec.Dir, name), []byte(text), 0o600); err != nil {
 		w.Fatal(err)
 	}
-	_ = os.WriteFile(filepath.Join(newsOf(j.spec.Dir), j.spec.key()+".event"), nil, 0o600) // only with TrackerConfig.Work
+	news := newsOf(j.spec.Dir) // exists only with TrackerConfig.Work
+	_ = os.WriteFile(filepath.Join(news, j.spec.key()+".event"), nil, 0o600)
+	_ = os.Chtimes(news, time.Time{}, time.Now()) // simulated hours can pass in one tick of the real clock
 }
 
 func (w *tracked) start(j *Job, id string) {
