@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -43,10 +44,7 @@ func OnSharedFS(t *testing.T, settings []string, test func(*testing.T, *SharedFS
 
 	testenv.Need(t, "linux.uml", "rpc.nfsd", "setquota")
 	testenv.NeedRoot(t, "to start a guest with NFS")
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	self := withoutRace(t)
 	dir, err := os.MkdirTemp("", "nfs") // t.TempDir is too long for the name of a socket
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +55,22 @@ func OnSharedFS(t *testing.T, settings []string, test func(*testing.T, *SharedFS
 	words := slices.Concat([]string{script("sharedfs-on"), dir, string(Login), "env"}, os.Environ(),
 		[]string{guestVariable + "=1", testenv.BuiltVariable + "=1", "TMPDIR=/mnt/local", self}, childFlags(t))
 	runChild(t, exec.Command(words[0], words[1:]...), "in the guest")
+}
+
+// withoutRace returns the path of this test program, or builds it without the race detector, for which the guest has too
+// few addresses.
+func withoutRace(t *testing.T) string {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	race := debug.BuildSetting{Key: "-race", Value: "true"}
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, race) {
+		self = filepath.Join(t.TempDir(), "test")
+		mustRun(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-vet=off", "-o", self, ".")
+	}
+	return self
 }
 
 func mustRun(t testing.TB, words ...string) string {

@@ -46,7 +46,8 @@ func TestNFS(t *testing.T) {
 func TestFaultsOnNFS(t *testing.T) {
 	needSoak(t)
 	programs(t)
-	sitetest.OnSharedFS(t, []string{"OPTIONS=vers=3,actimeo=600", "MEMORY=6000"}, func(t *testing.T, fs *sitetest.SharedFS) {
+	settings := []string{"OPTIONS=vers=3,actimeo=600", "MEMORY=6000"}
+	sitetest.OnSharedFS(t, settings, func(t *testing.T, fs *sitetest.SharedFS) {
 		plain := nfsTrial
 		plain.fs = fs
 		packed := plain
@@ -60,7 +61,7 @@ func TestFaultsOnNFS(t *testing.T) {
 func TestWaysAgreeOnNFS(t *testing.T) {
 	needSoak(t)
 	sitetest.OnSharedFS(t, []string{"MEMORY=6000"}, func(t *testing.T, fs *sitetest.SharedFS) {
-		compareWays(t, startWaysCluster(t, fs.Enter(sitetest.Node)), fs.Folder("ways", "nobody"), 1)
+		compareWays(t, startWaysCluster(t, fs.Enter(sitetest.Node)), fs.Folder("ways", "nobody"), 1, 1)
 	})
 }
 
@@ -103,7 +104,8 @@ func newNFSWorld(t *testing.T, fs *sitetest.SharedFS) *nfsWorld {
 		Format: policy.Format, Allow: []policy.Rule{{Definition: "shell", Versions: []string{policy.AnyVersion}}},
 	})
 	w.cluster.Run("chown", "-R", sitetest.Account, w.agentDir())
-	w.agent = launch(t, "", w.asAgent(w.programs.Agent, "run", "--config", filepath.Join(w.agentDir(), "agent.toml")).Args...)
+	run := w.asAgent(w.programs.Agent, "run", "--config", filepath.Join(w.agentDir(), "agent.toml"))
+	w.agent = launch(t, "", run.Args...)
 	w.agent.name = "agent"
 	return w
 }

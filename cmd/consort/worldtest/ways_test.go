@@ -8,11 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"testing/fstest"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sync/errgroup"
 
 	"consort/agent"
 	"consort/agent/batch/slurm/slurmtest"
@@ -26,21 +26,21 @@ import (
 // results. The tables are in ways_codes_test.go and ways_table_test.go.
 func TestWaysAgree(t *testing.T) {
 	t.Parallel()
-	compareWays(t, nil, t.TempDir(), 8)
+	compareWays(t, nil, t.TempDir(), 8, len(otherWays))
 }
 
 // TestWaysAgreeInSlurm is TestWaysAgree with the ways and habits that need a batch system.
 func TestWaysAgreeInSlurm(t *testing.T) {
 	cluster := startWaysCluster(t, nil)
-	compareWays(t, cluster, cluster.Dir, 4)
+	compareWays(t, cluster, cluster.Dir, 4, len(otherWays))
 }
 
 // startWaysCluster starts Slurm for the agents of this process. daemons is as in slurmtest.Options.
 func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
-	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Daemons: daemons, Lines: []string{
+	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Lines: []string{
 		"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE",
 		"PartitionName=narrow Nodes=ALL MaxCPUsPerNode=1",
-	}})
+	}, Daemons: daemons})
 	// One core: with more, each attempt could get a runner of its own.
 	node := strings.Fields(cluster.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0]
 	cluster.Run("scontrol", "update", "PartitionName=narrow", "Nodes="+node)
@@ -49,8 +49,8 @@ func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
 }
 
 // compareWays plays one round, or soakRounds with the seeds that follow. Without a cluster, the sites use local.
-// Their work folders are below shared.
-func compareWays(t *testing.T, cluster *slurmtest.Cluster, shared string, soakRounds uint64) {
+// Their work folders are below shared. At most atOnce ways run at the same time.
+func compareWays(t *testing.T, cluster *slurmtest.Cluster, shared string, soakRounds uint64, atOnce int) {
 	rounds := uint64(1)
 	if *soak {
 		rounds = soakRounds
@@ -62,13 +62,14 @@ func compareWays(t *testing.T, cluster *slurmtest.Cluster, shared string, soakRo
 			if r.take(t, reused); t.Failed() { // before other ways have jobs that could be reused too
 				return
 			}
-			var running sync.WaitGroup
+			var running errgroup.Group
+			running.SetLimit(atOnce)
 			for _, w := range otherWays {
 				if cluster != nil || !w.needsSlurm {
-					running.Go(func() { r.take(t, w) })
+					running.Go(func() error { r.take(t, w); return nil })
 				}
 			}
-			running.Wait()
+			_ = running.Wait()
 		})
 	}
 }
