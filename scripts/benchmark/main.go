@@ -41,6 +41,7 @@ var sections = []section{
 	{"run", "time from RUN to the start of the process, and to COMPLETED", measureRuns},
 	{"sites", "jobs at a site with Slurm, compared with sbatch", measureSites},
 	{"short", "160 jobs of 2 s in Slurm, with packing, compared with an array and dask-jobqueue", measureShort},
+	{"nfs", "delays and the rate of packed jobs with the work folder on NFS, compared with a local disk", measureNFS},
 	{"pace", "jobs completed per second at a site of 64 slots", measurePace},
 	{"leases", "jobs per second that 50 simulated sites get from a long queue", measureLeases},
 	{"push", "upload of outputs, compared with OpenSSH sftp and sha256sum", measurePush},
@@ -69,6 +70,10 @@ func run() error {
 
 	if len(os.Args) == 2 && os.Args[1] == receiveCommand {
 		return receivePlain()
+	}
+
+	if len(os.Args) == 3 && os.Args[1] == guestCommand {
+		return measureInGuest(os.Args[2])
 	}
 
 	b := &bench{}

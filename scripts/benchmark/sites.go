@@ -109,12 +109,19 @@ func (b *bench) startAgent(ctx context.Context, s *server, definitions string, r
 
 // enrolSite enrols a site that allows some definitions, and returns the path of its agent.toml.
 func enrolSite(ctx context.Context, s *server, definitions string, room agent.Batch) (string, error) {
+	return enrolSiteAt(ctx, s, definitions, room, "")
+}
+
+// enrolSiteAt is enrolSite with a work folder.
+func enrolSiteAt(ctx context.Context, s *server, definitions string, room agent.Batch, work string) (string, error) {
 	invitation, err := s.client.AddSite(ctx, userapi.AddSite{Name: "bench"})
 	if err != nil {
 		return "", err
 	}
 	site := filepath.Join(s.dir, "site")
-	done, err := agent.Enrol(ctx, agent.EnrolConfig{Server: s.url(), Token: invitation.Token, Dir: site, Batch: room})
+	done, err := agent.Enrol(ctx, agent.EnrolConfig{
+		Server: s.url(), Token: invitation.Token, Dir: site, Work: work, Batch: room,
+	})
 	if err != nil {
 		return "", err
 	}

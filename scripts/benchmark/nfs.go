@@ -1,0 +1,252 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"consort/agent"
+	"consort/coordinator/auth"
+	"consort/shared/retry"
+	"consort/shared/userapi"
+)
+
+// guestCommand makes this program measure in the guest of sharedfs-up. It prints the cells of each row in a line.
+const guestCommand = "nfs-guest"
+
+// The work for the rate of packed jobs. With more cores or shorter jobs, the guest's one CPU would be the limit.
+const (
+	nfsCores   = 2
+	nfsJobs    = 12
+	nfsJobTime = 15 * time.Second
+)
+
+// nfsScript is the code of all jobs. It prints the time from a process that stays, because NFS flushes the log at the
+// end of each process.
+const nfsScript = `read -r seconds <` + nfsPlan + `
+exec bash -c 'exec 5<> <(:); read -rt 2 -u 5; echo "$EPOCHREALTIME"; read -rt "$0" -u 5; echo "$EPOCHREALTIME" >&2' $((seconds - 2))
+`
+
+// nfsPlan has the number of seconds for which the next jobs run.
+const nfsPlan = "/mnt/local/seconds"
+
+// measureNFS starts a guest with NFS, and lets this program measure there.
+func measureNFS(ctx context.Context, b *bench) (err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	guest := filepath.Join(b.dir, "nfs")
+	defer func() { err = errors.Join(err, runCommand("scripts/sites/sharedfs-down", guest)) }()
+	if err := runCommand("env", "OPTIONS=vers=4.2", "scripts/sites/sharedfs-up", guest); err != nil {
+		return err
+	}
+
+	out, err := exec.CommandContext(ctx, "scripts/sites/sharedfs-on", guest, "login", self, guestCommand, b.bin).Output()
+	for line := range strings.Lines(string(out)) {
+		if c := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(c) == 6 {
+			b.table.add(row{c[0], c[1], c[2], c[3], c[4], c[5]})
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("in the guest: %w: %s", err, out)
+	}
+	return nil
+}
+
+// nfsFigures are the results with one place for the work folder.
+type nfsFigures struct {
+	end, log  times
+	packed    time.Duration
+	batchJobs int
+
+	idle, running, job nfsRequests // in a minute, in a minute with one job, and for each packed job
+}
+
+// nfsRequests counts the requests of both clients to the file server.
+type nfsRequests struct{ login, node int }
+
+func (r nfsRequests) String() string {
+	return fmt.Sprintf("%d by the agent, %d by the node", r.login, r.node)
+}
+
+func measureInGuest(bin string) error {
+	ctx, b := context.Background(), &bench{bin: bin, dir: "/mnt/local"}
+	cluster := shortCluster{b, "/mnt/local/slurm"}
+	_, err := cluster.run(ctx, "/run/sharedfs", "on", "node", "env", "ACCT=0", "NODES=1", "OMIT=JobAcctGatherFrequency",
+		fmt.Sprint("CPUS=", nfsCores), "scripts/sites/slurm-up", cluster.state)
+	if err != nil {
+		return err
+	}
+	local, err := cluster.measureWorkFolder(ctx, "/mnt/export/local")
+	if err != nil {
+		return err
+	}
+	nfs, err := cluster.measureWorkFolder(ctx, "/mnt/shared/work")
+	if err != nil {
+		return err
+	}
+
+	t := &b.table
+	delay := func(figure string, nfs, local times, limit time.Duration) {
+		r := nfs.longestWithin(figure, limit)
+		r.ceiling = local.longestWithin(figure, limit).value
+		t.add(r)
+	}
+	rate := func(f nfsFigures) string { return fmt.Sprintf("%s, %d batch jobs", seconds(f.packed), f.batchJobs) }
+	delay("NFS: end of the code → COMPLETED; against the local disk", nfs.end, local.end,
+		local.end.quantile(1)+2*time.Second)
+	delay("NFS: a line of the log → its reader", nfs.log, local.log, 10*time.Second)
+	t.addWithCeiling(fmt.Sprintf("NFS: %d packed jobs of %v on %d cores", nfsJobs, nfsJobTime, nfsCores),
+		rate(nfs), rate(local), local.packed.Seconds()/nfs.packed.Seconds(), 0.85)
+	t.addFigure("NFS: requests for each of these jobs", nfs.job.String())
+	t.addFigure("NFS: requests in a minute with one running job", nfs.running.String())
+	t.addFigure("NFS: requests in a minute without jobs", nfs.idle.String())
+	for _, r := range t.rows {
+		fmt.Println(strings.Join([]string{r.figure, r.value, r.ceiling, r.ratio, r.target, r.verdict}, "\t"))
+	}
+	return nil
+}
+
+// measureWorkFolder runs a new coordinator and a site with a work folder.
+func (c shortCluster) measureWorkFolder(ctx context.Context, work string) (f nfsFigures, err error) {
+	dir, err := c.bench.scratch("site")
+	if err != nil {
+		return f, err
+	}
+	codes, err := writeStampScript(dir, nfsScript)
+	if err != nil {
+		return f, err
+	}
+	s, err := c.bench.coordinator(dir, auth.HashToken(operator), "definitions = ['"+codes+"']")
+	if err != nil {
+		return f, err
+	}
+	defer func() { err = errors.Join(err, s.stop()) }()
+	file, err := enrolSiteAt(ctx, s, "stamp", agent.Batch{System: "slurm", Pack: true}, work)
+	if err != nil {
+		return f, err
+	}
+	site, err := startProcess(dir, nil, "/usr/bin/env", c.variable(), filepath.Join(c.bench.bin, "consort-agent"), "run",
+		"--config", file)
+	if err != nil {
+		return f, err
+	}
+	defer func() { err = errors.Join(err, site.stop()) }()
+
+	if strings.HasPrefix(work, "/mnt/shared/") {
+		if err := f.measureRequests(ctx, s); err != nil {
+			return f, err
+		}
+	}
+	for range 5 {
+		if err := f.measureDelays(ctx, s); err != nil {
+			return f, err
+		}
+	}
+	f.job, err = countRequests(func() error { return f.measurePacked(ctx, s) })
+	f.job = nfsRequests{f.job.login / nfsJobs, f.job.node / nfsJobs}
+	return f, err
+}
+
+func submitNFSJob(ctx context.Context, s *server, d time.Duration) (userapi.Ref, error) {
+	if plan, _ := os.ReadFile(nfsPlan); string(plan) != fmt.Sprintln(d.Seconds()) {
+		if err := os.WriteFile(nfsPlan, fmt.Appendln(nil, d.Seconds()), 0o600); err != nil {
+			return userapi.Ref{}, err
+		}
+	}
+	return s.submit(ctx, "stamp", false, "EXECUTIONDURATION=600")
+}
+
+// sinceLine waits for the time that a job prints, and returns how long ago that was at a moment.
+func sinceLine(
+	ctx context.Context, s *server, job userapi.Ref, stream string, moment func() time.Time,
+) (time.Duration, error) {
+	for {
+		chunk, err := s.client.Log(ctx, job.ID, stream, 0, 30*time.Second)
+		if err != nil {
+			return 0, err
+		}
+		if len(chunk.Data) > 0 || chunk.Complete {
+			printed, err := strconv.ParseFloat(strings.TrimSpace(string(chunk.Data)), 64)
+			return moment().Sub(time.UnixMicro(int64(printed * 1e6))), err
+		}
+	}
+}
+
+func (f *nfsFigures) measureDelays(ctx context.Context, s *server) error {
+	job, err := submitNFSJob(ctx, s, 12*time.Second)
+	if err != nil {
+		return err
+	}
+	log, err := sinceLine(ctx, s, job, "stdout", time.Now)
+	if err := errors.Join(err, s.waitWithoutPauses(ctx, job)); err != nil {
+		return err
+	}
+	completed := time.Now()
+	end, err := sinceLine(ctx, s, job, "stderr", func() time.Time { return completed })
+	f.log, f.end = append(f.log, log), append(f.end, end)
+	return err
+}
+
+func (f *nfsFigures) measurePacked(ctx context.Context, s *server) (err error) {
+	begin, jobs := time.Now(), make([]userapi.Ref, nfsJobs)
+	for i := range jobs {
+		if jobs[i], err = submitNFSJob(ctx, s, nfsJobTime); err != nil {
+			return err
+		}
+	}
+	batchJobs := map[string]bool{}
+	for _, ref := range jobs {
+		if err := s.waitCompleted(ctx, ref); err != nil {
+			return err
+		}
+		f.packed = time.Since(begin)
+		job, err := s.client.Job(ctx, ref.ID)
+		if err != nil {
+			return err
+		}
+		batchJobs[job.Attempts[0].BatchID] = true
+	}
+	f.batchJobs = len(batchJobs)
+	return nil
+}
+
+// measureRequests counts the requests of an agent that has had no job yet, and in the second minute of a job.
+func (f *nfsFigures) measureRequests(ctx context.Context, s *server) (err error) {
+	minute := func() error { return retry.Sleep(ctx, time.Minute) }
+	if err := retry.Sleep(ctx, 5*time.Second); err != nil { // until the agent has started
+		return err
+	}
+	if f.idle, err = countRequests(minute); err != nil {
+		return err
+	}
+	job, err := submitNFSJob(ctx, s, 125*time.Second)
+	if err := errors.Join(err, minute()); err != nil {
+		return err
+	}
+	f.running, err = countRequests(minute)
+	return errors.Join(err, s.waitCompleted(ctx, job))
+}
+
+// countRequests returns how many requests the clients send during work, by /proc/self/mountstats.
+func countRequests(work func() error) (r nfsRequests, err error) {
+	const sum = `$1 == "device" { ours = $5 == "/mnt/shared" } ours && $1 ~ /^[A-Z_]+:$/ { n += $2 } END { print n }`
+	add := func(sign int) {
+		for side, count := range map[string]*int{"login": &r.login, "node": &r.node} {
+			out, readErr := exec.Command("/run/sharedfs", "on", side, "awk", sum, "/proc/self/mountstats").Output()
+			n, parseErr := strconv.Atoi(strings.TrimSpace(string(out)))
+			*count, err = *count+sign*n, errors.Join(err, readErr, parseErr)
+		}
+	}
+	add(-1)
+	workErr := work()
+	add(1)
+	return r, errors.Join(err, workErr)
+}
