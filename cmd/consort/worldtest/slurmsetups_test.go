@@ -98,6 +98,10 @@ var slurmSetups = []slurmSetup{{
 	name:      "24.11",
 	settings:  []string{"SUITE=trixie", "ACCT=1", "MAIN=MaxMemPerCPU=500"},
 	downloads: true,
+}, {
+	name:      "26.05",
+	settings:  []string{"SUITE=sid", "ACCT=1"},
+	downloads: true,
 }}
 
 // refuses returns the setting for a filter that refuses the jobs of ordinary accounts under a condition in Lua. Its

@@ -19,6 +19,8 @@ type Options struct {
 	GPUs         int      // of each node. They are simulated
 	NoAccounting bool     // saves some seconds
 	Lines        []string // further lines of slurm.conf
+	Suite        string   // of Debian, whose Slurm is downloaded; empty: the installed one
+	Confine      bool     // a step can use only its own cores and GPUs. The cores must be real
 	Daemons      []string // as in sitetest.Options
 }
 
@@ -41,11 +43,14 @@ func Node(i int) string { return fmt.Sprintf("slurmd.%d", i) }
 // Start starts a cluster, and ends it with the test. It skips the test only if Slurm is not installed.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
-	settings := []string{"EXTRA=" + strings.Join(o.Lines, "\n")}
+	settings := []string{"EXTRA=" + strings.Join(o.Lines, "\n"), "SUITE=" + o.Suite}
 	for name, n := range map[string]int{"NODES": o.Nodes, "CPUS": o.Cores, "GPUS": o.GPUs} {
 		if n > 0 {
 			settings = append(settings, fmt.Sprintf("%s=%d", name, n))
 		}
+	}
+	if o.Confine {
+		settings = append(settings, "CONFINE=1")
 	}
 	if o.NoAccounting {
 		settings = append(settings, "ACCT=0")
