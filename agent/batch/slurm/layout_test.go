@@ -272,3 +272,17 @@ func TestUnusedVariables(t *testing.T) {
 		t.Errorf("the default partition is %s, want low", first)
 	}
 }
+
+// TestWholeNodes: Slurm 26.05 shows OverSubscribe=EXCLUSIVE in another field.
+func TestWholeNodes(t *testing.T) {
+	for fields, want := range map[string]bool{
+		"OverSubscribe=EXCLUSIVE": true, "Exclusive=NODE OverSubscribe=NO": true, "Exclusive=TOPO OverSubscribe=NO": true,
+		"Exclusive=USER OverSubscribe=NO": false, "Exclusive=NO OverSubscribe=NO": false,
+	} {
+		var p partition
+		p.addRules(configuration{partitions: map[string]record{"": parseFields(strings.Fields(fields))}}, Settings{})
+		if p.WholeNodes != want {
+			t.Errorf("%s: whole nodes %v, want %v", fields, p.WholeNodes, want)
+		}
+	}
+}

@@ -153,7 +153,8 @@ func (p *partition) addRules(c configuration, s Settings) {
 		GPUs:        most.number("gres/gpu"),
 		MemoryBytes: int64(most.number("mem")) << 20,
 	}
-	p.WholeNodes = c.selectsWholeNodes() || own["OverSubscribe"] == "EXCLUSIVE"
+	p.WholeNodes = c.selectsWholeNodes() || own["OverSubscribe"] == "EXCLUSIVE" ||
+		own["Exclusive"] == "NODE" || own["Exclusive"] == "TOPO" // from Slurm 26.05
 	if n := max(own.number("MinNodes"), least.number("node")); n > 1 {
 		p.Limits.MinNodes = n
 	}
