@@ -325,6 +325,9 @@ func (j *Job) update() (changed bool) {
 	if now.Record.Ended {
 		j.endedAt = time.Now()
 		j.tracker.starts.note(j.evidence, now.Record.Cause)
+		if !j.tracker.direct && !j.isPacked() {
+			j.tracker.noteEnd()
+		}
 	}
 	return now.State != before.State || now.Reason != before.Reason || now.Forgotten != before.Forgotten ||
 		now.WaitsForRoom != before.WaitsForRoom || now.Record.Ended

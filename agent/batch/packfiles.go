@@ -140,8 +140,9 @@ func (t *Tracker) lookForRunners(p *pack) {
 		switch r := p.runners[id]; {
 		case r == nil && suffix == endSuffix && time.Since(p.submitted) > t.cfg.QueryGap:
 			old = append(old, id)
-		case r != nil && suffix == endSuffix:
+		case r != nil && suffix == endSuffix && !r.isEnded:
 			r.isEnded = true
+			t.noteEnd()
 		case r != nil && suffix == runSuffix && !r.isDismissed:
 			note(&r.started, true)
 		}

@@ -136,7 +136,7 @@ func (t *Tracker) hasWork() bool {
 			return true
 		}
 	}
-	return len(t.packs) > 0
+	return len(t.packs) > 0 || len(t.busy) > 0 && len(t.submits) > 0 && len(t.room.listed) > 0 // an end makes room
 }
 
 // queryQueue gets the list of all jobs and compares it with the followed ones.
@@ -170,6 +170,7 @@ func (t *Tracker) queryQueue(ctx context.Context) error {
 			delete(t.jobs, name)
 		}
 	}
+	t.noteLeavers(list)
 	t.lastQuery = begun
 	t.announceAnswer()
 	t.mu.Unlock()

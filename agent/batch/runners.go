@@ -98,7 +98,7 @@ func (t *Tracker) missingRunners(p *pack) int {
 	running, waiting := p.count()
 	placement := p.plan.runner.Placement.Key()
 	// At a limit on submitted jobs, a pack that has runners leaves the next free place to others.
-	if time.Now().Before(t.runnerPause[placement]) || running+waiting > 0 && t.submitWaits(placement) {
+	if time.Now().Before(t.runnerPause[placement].until) || running+waiting > 0 && t.submitWaits(placement) {
 		return 0
 	}
 
@@ -146,7 +146,7 @@ func (t *Tracker) sendRunners(ctx context.Context) {
 		ids, err := t.submitRunners(ctx, plan, max(1, n))
 		calls.add(begun, !Result{Err: err}.isUnanswered())
 		t.doubtIDs((*Job).isNew)
-		t.noteRunners(p, ids, err)
+		t.noteRunners(p, ids, err, begun, calls.usual)
 		wake(t.queryWanted)
 	}
 }
@@ -189,12 +189,13 @@ func (t *Tracker) writeRunner(plan *packPlan) error {
 	return jobfile.Write(filepath.Dir(plan.runner.Dir), plan.runner.Wrapper, script, 0o700)
 }
 
-// noteRunners stores the answer to a submit of runners.
-func (t *Tracker) noteRunners(p *pack, ids []string, err error) {
+// noteRunners stores the answer to a submit of runners, which began at a time. usual is how long a submit takes.
+func (t *Tracker) noteRunners(p *pack, ids []string, err error, begun time.Time, usual time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now, placement := time.Now(), p.plan.runner.Placement.Key()
 	p.submitted = now
+	t.noteSubmitted(len(ids))
 	for _, id := range ids {
 		if p.runners[id] == nil {
 			p.runners[id] = &runner{known: now}
@@ -204,9 +205,9 @@ func (t *Tracker) noteRunners(p *pack, ids []string, err error) {
 	switch {
 	case err == nil:
 	case Result{Err: err}.isUnanswered(): // the queue shows them, if they exist
-		t.runnerPause[placement] = now.Add(2 * t.cfg.QueryGap)
+		t.runnerPause[placement] = fixedPause(2 * t.cfg.QueryGap)
 	case errors.Is(err, ErrBusy):
-		t.runnerPause[placement] = now.Add(busyPause)
+		t.runnerPause[placement] = t.pauseAfter(begun, usual)
 		if len(p.runners) == 0 {
 			t.busy[placement] = busyState{err.Error(), t.runnerPause[placement]}
 			t.setReason(p, err.Error())
@@ -275,9 +276,7 @@ func (t *Tracker) dropRunners(p *pack, alive []Status, begun time.Time) {
 		if r.isDismissed {
 			p.dismissed = append(p.dismissed, id)
 		}
-		if p.plan != nil { // a limit on submitted jobs has room again
-			delete(t.runnerPause, p.plan.runner.Placement.Key())
-		}
+		t.shortenPauses() // the queue may never have listed it
 		hadWork := slices.ContainsFunc(tickets, func(k *ticket) bool { return k.job != nil && k.since.Before(r.known) })
 		if hadWork && !r.isDismissed && p.lastStart.Before(r.known) {
 			p.failures++

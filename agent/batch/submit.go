@@ -17,7 +17,7 @@ const (
 	submitBatch = 50
 )
 
-// busyPause is the time between two tries while the batch system takes no jobs.
+// busyPause is the time between two tries while the batch system takes no jobs, and none ends.
 var busyPause = failpoint.Shorten(time.Minute)
 
 // submission is a job that is to be submitted.
@@ -97,7 +97,7 @@ func (t *Tracker) dropSubmission(s *submission) {
 // busyState is why the batch system takes no jobs with a placement, and when to try again.
 type busyState struct {
 	reason string
-	until  time.Time
+	pause
 }
 
 // sendSubmits submits jobs, one call after the other. Between two calls, the batch system has as much time for others
@@ -181,18 +181,19 @@ func (t *Tracker) submitAll(ctx context.Context, next []*submission, isArray boo
 
 	isAnswered := !slices.ContainsFunc(results, Result.isUnanswered)
 	calls.add(begun, isAnswered)
-	pause := max(busyPause, costFactor*calls.usual)
-	if !isAnswered { // the jobs that were not tried have met no limit
-		pause = t.cfg.QueryGap
-	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	placement := specs[0].Placement.Key()
 	delete(t.busy, placement)
 	for i, r := range results {
-		if errors.Is(r.Err, ErrBusy) {
-			t.busy[placement] = busyState{r.Err.Error(), time.Now().Add(pause)}
+		switch {
+		case r.Err == nil:
+			t.noteSubmitted(1)
+		case errors.Is(r.Err, ErrBusy) && isAnswered:
+			t.busy[placement] = busyState{r.Err.Error(), t.pauseAfter(begun, calls.usual)}
+		case errors.Is(r.Err, ErrBusy): // the jobs that were not tried have met no limit
+			t.busy[placement] = busyState{r.Err.Error(), fixedPause(t.cfg.QueryGap)}
 		}
 		t.deliver(next[i], r)
 	}

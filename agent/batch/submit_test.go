@@ -3,6 +3,7 @@ package batch
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,4 +140,44 @@ func TestFailedStarts(t *testing.T) {
 			t.Errorf("after a job has run: %s", p)
 		}
 	})
+}
+
+// TestLimitOnSubmittedJobs: the batch system allows one job. It counts a job for a while after its wrapper has ended.
+func TestLimitOnSubmittedJobs(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasExit      bool
+		counts, late time.Duration // after the end of the code; how much later the next job may be submitted
+		tries        int
+	}{
+		"at once":        {true, 0, 3 * time.Second, 1},
+		"a moment":       {true, 3 * time.Second, 4 * time.Second, 6},
+		"a long epilog":  {true, 95 * time.Second, 11 * time.Second, 10},
+		"without a file": {false, 0, 11 * time.Second, 1},
+	} {
+		s := &slowSystem{submit: func(s *slowSystem, _ Spec) error {
+			if slices.ContainsFunc(s.jobs, func(j Status) bool { return j.State != Ended }) {
+				return fmt.Errorf("%w: submit limit", ErrBusy)
+			}
+			return nil
+		}}
+		simulate(t, s, func(w *tracked) {
+			first, second := w.follow(), w.follow(func(s *Spec) { s.Placement.QOS = "other" })
+			w.submit(first)
+			w.start(first, "1")
+			s.change("1", func(s *Status) { s.State = Running })
+			go func() { _ = second.Submit(w.Context(), func(string) {}) }()
+			time.Sleep(15 * time.Second)
+
+			before := s.count("submit")
+			if c.hasExit {
+				w.exit(first, "1", 0, "-")
+			}
+			time.Sleep(c.counts)
+			s.change("1", func(s *Status) { s.State, s.Cause = Ended, Cancelled })
+			w.await(name+": the next submit", c.late, func() bool { return !second.Accepted().IsZero() })
+			if n := s.count("submit") - before; n > c.tries {
+				t.Errorf("%s: %d tries, want at most %d", name, n, c.tries)
+			}
+		})
+	}
 }

@@ -57,6 +57,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - queue.go: query queue and accounting, cancel jobs
 //   - files.go: look for the files of the wrappers in between; news.go: which jobs have new ones
 //   - submit.go: submit jobs at a pace that the batch system can take
+//   - room.go: submit again when a job has ended, under a limit on submitted jobs
 //   - group.go: submit equal jobs as one native array; array.go has its files
 //   - burst.go: how long a job waits for partners of an array
 //   - members.go: find the members of arrays in queue and accounting
@@ -87,15 +88,16 @@ type Tracker struct {
 	jobs     map[string]*Job      // by name
 	submits  []*submission        // in the order of their arrival
 	busy     map[string]busyState // by placement; missing: it takes jobs
+	room     room
 	capacity Capacity
 
 	bursts      bursts
 	arrays      map[string][]member  // by the name of the array
 	arrayLimits map[string]sizeLimit // by placement
 
-	packs       map[string]*pack     // by name
-	tickets     map[string]*ticket   // by Spec.key
-	runnerPause map[string]time.Time // by placement: no runners are submitted before
+	packs       map[string]*pack   // by name
+	tickets     map[string]*ticket // by Spec.key
+	runnerPause map[string]pause   // by placement: no runners are submitted
 
 	starts           starts
 	capacityProblem  string    // why the batch system does not say what it has; empty: it does
@@ -116,7 +118,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		queryWanted: make(chan struct{}, 1), submitWanted: make(chan struct{}, 1), recordWanted: make(chan struct{}, 1),
 		answered: make(chan struct{}), bursts: bursts{map[string]expectation{}, map[kind]arrivals{}},
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
-		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]time.Time{},
+		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
 	}
 	if direct || cfg.Work == "" {

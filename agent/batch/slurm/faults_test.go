@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -71,9 +72,10 @@ func TestFaults(t *testing.T) {
 
 	t.Run("submit limit", func(t *testing.T) {
 		cluster.Run("sacctmgr", "-i", "add", "qos", "one", "MaxSubmitJobsPerUser=1", "MaxWall=5", "Flags=DenyOnLimit")
+		cluster.Run("sacctmgr", "-i", "add", "qos", "few", "MaxSubmitJobsPerUser=1", "Flags=DenyOnLimit")
 		user := cluster.Run("id", "-un")
 		cluster.Run("sacctmgr", "-i", "add", "account", "survey")
-		cluster.Run("sacctmgr", "-i", "add", "user", user, "account=survey", "qos=normal,one")
+		cluster.Run("sacctmgr", "-i", "add", "user", user, "account=survey", "qos=normal,one,few")
 		first, second, long := spec(), spec(), spec()
 		for _, sp := range []*batch.Spec{&first, &second, &long} {
 			sp.Placement = batch.Placement{Account: "survey", QOS: "one", Options: []string{"--begin=now+1hour"}}
@@ -91,6 +93,29 @@ func TestFaults(t *testing.T) {
 		}
 		if err := s.Cancel(t.Context(), []batch.Ref{{ID: r.ID, Name: first.Name}}); err != nil {
 			t.Error(err)
+		}
+
+		// Without a look at the ends, each job would wait for a minute. Jobs of different owners get different runners.
+		for _, pack := range []bool{false, true} {
+			p := batchtest.NewPacker(t, s, t.TempDir(), pack)
+			var jobs []batchtest.Tracked
+			for i := range 4 {
+				sp := p.Spec(1, "true")
+				sp.Placement = batch.Placement{Account: "survey", QOS: "few"}
+				if pack {
+					sp.Owner = fmt.Sprint(i / 2)
+				}
+				jobs = append(jobs, p.Track(sp))
+			}
+			var submits sync.WaitGroup
+			for _, j := range jobs {
+				submits.Go(func() { _ = j.Submit(t.Context(), func(string) {}) }) // the end shows a failure
+			}
+			eventually(t, "all jobs have run", func() bool {
+				return !slices.ContainsFunc(jobs, func(j batchtest.Tracked) bool { return !j.Verdict().Record.Succeeded() })
+			})
+			submits.Wait()
+			p.Stop()
 		}
 	})
 
