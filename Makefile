@@ -79,6 +79,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestMassRemoval|TestGatherManyRows' ./coordinator -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h ./scripts/release -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestOAR ./agent/batch/oar -soak
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestLanes|TestCgroups2' ./agent/batch/slurm -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWarnings ./agent/batch/slurm -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults$$|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMemoryCap ./cmd/consort/worldtest -soak

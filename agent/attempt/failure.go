@@ -74,6 +74,9 @@ func (a *Attempt) checkResult(ctx context.Context) error {
 	if err := a.noteChanges(ctx); err != nil {
 		return err
 	}
+	if err := a.checkLane(bundle); err != nil {
+		return err
+	}
 	if err := a.failureOf(*end, bundle.Definition); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"consort/agent/attempt/sharing"
+	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
@@ -40,6 +41,17 @@ func (a *Attempt) needsOwnBatchJob(b *definition.Bundle, given definition.ArgvCo
 	}
 	run := b.Definition.Run
 	return sign != "" || run.Launcher != "" || !run.MayPack() || a.lease.Epoch > 1 || a.isNearDowntime(), nil
+}
+
+// checkLane fails an attempt whose need for a batch job of its own has shown only while it ran. Neither the code nor
+// the node is at fault, so it is repeated as after a preemption. Further jobs of the definition are not packed.
+func (a *Attempt) checkLane(b *definition.Bundle) error {
+	if a.rt.IsLocal || a.lease.Epoch > 1 || !batch.HasOutgrownLane(a.dir.meta()) {
+		return nil
+	}
+	a.rt.Definitions.signs.add(b, "srun")
+	return failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with others, and "+
+		"its srun would have got their cores or GPUs; another attempt gets a batch job of its own")
 }
 
 // signInRequest searches what the code gets in addition to its own files.
@@ -103,9 +115,20 @@ func (s *signs) of(b *definition.Bundle) (sign string, err error) {
 			break
 		}
 	}
+	s.keep(b, sign)
+	return sign, nil
+}
+
+// add remembers a sign that is not in the files.
+func (s *signs) add(b *definition.Bundle, sign string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keep(b, sign)
+}
+
+func (s *signs) keep(b *definition.Bundle, sign string) {
 	if s.byDigest == nil || len(s.byDigest) >= maxKeptSigns {
 		s.byDigest = map[string]string{}
 	}
 	s.byDigest[b.Digest] = sign
-	return sign, nil
 }

@@ -1,5 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of runner.sh: one attempt in one lane
 
+gpu_variables='CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK'
+
 # find_code: finds the processes of the attempt's code, as its wrapper does.
 find_code() {
 	mark=CONSORT_MARK=$key. mark_fd=9 mark_file=$dir/started stderr=
@@ -11,10 +13,9 @@ signal_code() {
 	for process in $found; do kill -s "$1" "${process#/proc/}" 2>/dev/null; done
 }
 
-# divide_node: sets cpus to the CPUs of the batch job, with the threads of a core next to each other. It sets group to
-# a control group below which it may limit memory, if there is one.
-divide_node() {
-	cpus=$(awk '$1 == "Cpus_allowed_list:" {
+# list_cpus PROCESS: prints the CPUs that a process may use, with the threads of a core next to each other.
+list_cpus() {
+	awk '$1 == "Cpus_allowed_list:" {
 		for (i = split($2, ranges, ","); i > 0; i--) {
 			n = split(ranges[i], ends, "-")
 			for (cpu = ends[1] + 0; cpu <= ends[n] + 0; cpu++) {
@@ -24,7 +25,14 @@ divide_node() {
 				print core + 0, cpu
 			}
 		}
-	}' /proc/self/status | sort -n -k 1,1 -k 2,2 | cut -d ' ' -f 2)
+	}' "/proc/$1/status" | sort -n -k 1,1 -k 2,2 | cut -d ' ' -f 2
+}
+
+# divide_node: sets cpus to the CPUs of the batch job, if it can pin processes to them. It sets group to a control group
+# below which it may limit memory, if there is one.
+divide_node() {
+	cpus=
+	! command -v taskset >/dev/null || cpus=$(list_cpus "$$")
 
 	group=
 	[ "$memory" != 0 ] || return 0
@@ -52,42 +60,66 @@ limit_memory() {
 	fi && echo 0 >"$own_group/cgroup.procs"
 }
 
-# lane_share SIZE ITEM...: prints the items that belong to the lane, with commas between them.
+# lane_share SIZE ITEM...: sets share to the items that belong to the lane, with commas between them.
 lane_share() {
 	size=$1
 	shift
-	[ "$#" -lt $((size * lanes)) ] || size=$(($# / lanes))
 	shift $((lane * size % $#))
-	list=$1
+	share=$1
 	while [ "$size" -gt 1 ] && [ "$#" -gt 1 ]; do
 		shift
-		list=$list,$1 size=$((size - 1))
+		share=$share,$1 size=$((size - 1))
 	done
-	echo "$list"
 }
 
-# exec_in_lane: runs the wrapper with its share of the node, and with variables that describe this share.
-# shellcheck disable=SC2046,SC2086 # lists
-exec_in_lane() {
-	export CONSORT_LANE=limited
-	limit_memory 2>/dev/null || CONSORT_LANE=shared
+# describe_cores: sets own_cpus, and the variables with a number or a list of cores. mpirun reads the files of hosts.
+describe_cores() {
+	# shellcheck disable=SC2086 # a list
+	set -- $cpus
+	share=
+	[ "$#" = 0 ] || lane_share $(($# < cores * lanes ? cores : $# / lanes)) "$@"
+	own_cpus=$share
 	for variable in SLURM_CPUS_PER_TASK SLURM_CPUS_ON_NODE SLURM_JOB_CPUS_PER_NODE SRUN_CPUS_PER_TASK NSLOTS NCPUS; do
 		eval "[ -z \"\${$variable:-}\" ] || $variable=$cores"
 	done
-	unset SLURM_TRES_PER_TASK # srun fails if it contradicts SLURM_CPUS_PER_TASK
-	[ -z "${SLURM_MEM_PER_NODE:-}" ] || [ "$memory" = 0 ] || SLURM_MEM_PER_NODE=$((memory / 1048576))
-	if [ "$gpus" != 0 ]; then
-		export CUDA_VISIBLE_DEVICES="${CUDA_VISIBLE_DEVICES:-$(seq -s , 0 $((gpus * lanes - 1)))}"
-		[ -z "${SLURM_GPUS_ON_NODE:-}" ] || SLURM_GPUS_ON_NODE=$gpus
-		for variable in CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK SLURM_JOB_GPUS; do
-			eval "devices=\${$variable:-}"
-			[ -z "$devices" ] || export "$variable=$(lane_share "$gpus" $(echo "$devices" | tr , ' '))"
+	[ -z "${SGE_BINDING:-}" ] || SGE_BINDING=$(echo "$own_cpus" | tr , ' ')
+
+	if [ -r "${PE_HOSTFILE:-}" ] && read -r node _ rest <"$PE_HOSTFILE"; then
+		echo "$node $cores $rest" >"$dir/hosts" && PE_HOSTFILE=$dir/hosts
+	elif [ -r "${OAR_NODEFILE:-}" ] && head -n "$cores" "$OAR_NODEFILE" >"$dir/hosts"; then # a line for each core
+		for variable in OAR_NODEFILE OAR_NODE_FILE OAR_FILE_NODES OAR_RESOURCE_FILE; do
+			export "$variable=$dir/hosts"
 		done
 	fi
+}
+
+# describe_gpus: a lane gets no spare GPUs of the node, because the steps of srun do not get them.
+describe_gpus() {
+	[ -n "${CUDA_VISIBLE_DEVICES:-}${ROCR_VISIBLE_DEVICES:-}${ZE_AFFINITY_MASK:-}" ] ||
+		CUDA_VISIBLE_DEVICES=$(seq -s , 0 $((gpus * lanes - 1)))
+	[ -z "${SLURM_GPUS_ON_NODE:-}" ] || SLURM_GPUS_ON_NODE=$gpus
+	for variable in $gpu_variables SLURM_JOB_GPUS _CONDOR_AssignedGPUs; do
+		eval "devices=\${$variable:-}"
+		IFS=', '
+		# shellcheck disable=SC2086 # a list
+		set -- $devices
+		unset IFS
+		[ "$#" = 0 ] || { lane_share "$gpus" "$@" && export "$variable=$share"; }
+	done
+}
+
+# exec_in_lane: runs the wrapper with its share of the node, and with variables that describe this share.
+exec_in_lane() {
+	export CONSORT_LANE=limited
+	limit_memory 2>/dev/null || CONSORT_LANE=shared
+	describe_cores
+	[ "$gpus" = 0 ] || describe_gpus
+	[ -z "${SLURM_JOB_ID:-}" ] || prepare_steps
 
 	# In a session of its own, a code that signals its process group ends no other attempt.
+	# shellcheck disable=SC2046 # it may be missing
 	set -- $(command -v setsid) /bin/sh "$dir/wrapper"
-	[ -z "$cpus" ] || ! command -v taskset >/dev/null || set -- taskset -c "$(lane_share "$cores" $cpus)" "$@"
+	[ -z "$own_cpus" ] || set -- taskset -c "$own_cpus" "$@"
 	exec "$@"
 }
 

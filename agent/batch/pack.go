@@ -144,6 +144,9 @@ var runnerText string
 //go:embed lane.sh
 var laneText string
 
+//go:embed step.sh
+var stepText string
+
 // script returns the script of the runners. indexVariable is empty if the batch system has no arrays.
 func (p *packPlan) script(work, indexVariable string) []byte {
 	index := "0"
@@ -159,5 +162,6 @@ func (p *packPlan) script(work, indexVariable string) []byte {
 		"@MEMORY@", fmt.Sprint(p.each.MemoryBytes), "@USABLE@", ticks(r.RunLimit+p.window), "@WINDOW@", ticks(p.window),
 		"@TURN@", ticks(packTurn), "@LINGER@", ticks(packLinger), "@GRACE@", ticks(killGrace),
 		"@ID@", idText, "@LEFTOVERS@", leftoversScript(), "@LANE@", strings.Replace(laneText, "@SIGNALS@", signalsText, 1),
+		"@STEP@", stepText,
 	).Replace(runnerText))
 }

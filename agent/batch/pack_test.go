@@ -125,15 +125,7 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		work := t.TempDir()
 		tracker := packTracker(work, Partition{})
 		plan := tracker.planPack(Spec{RunLimit: time.Hour})
-		write := func(path, text string) {
-			path = filepath.Join(work, path)
-			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
+		write := func(path, text string) { writeBelow(t, work, path, text) }
 		for i, job := range []string{"3600,a", "4300,b", "60,c", "3700,d", "x,e", "60,aborted"} {
 			_, dir, _ := strings.Cut(job, ",")
 			write(fmt.Sprintf("packs/%s/%d,%s.1,%s", familyOf(plan.runner.Name), i, job, dir), "")
@@ -148,6 +140,46 @@ func TestRunnerSelectsTickets(t *testing.T) {
 		if out, err := runner.CombinedOutput(); err != nil || string(out) != c.want {
 			t.Errorf("%s: it ran %q, %v; want %q", name, out, err, c.want)
 		}
+	}
+}
+
+// TestLaneVariables runs two lanes of two cores and one GPU, with the variables of a batch system for the whole runner.
+func TestLaneVariables(t *testing.T) {
+	for _, c := range []struct{ hosts, given, script, want string }{
+		{"n1 4 all.q@n1 UNDEFINED\n", "PE_HOSTFILE=hosts NSLOTS=4", "echo $NSLOTS; cat $PE_HOSTFILE",
+			"2\nn1 2 all.q@n1 UNDEFINED\n"},
+		{"n1\nn1\nn1\nn1\n", "OAR_NODEFILE=hosts", "cat $OAR_NODEFILE $OAR_FILE_NODES", "n1\nn1\nn1\nn1\n"},
+		{"", "NCPUS=4", "echo $NCPUS $CUDA_VISIBLE_DEVICES", "2 1\n"},
+		{"", "_CONDOR_AssignedGPUs=GPU-a,GPU-b CUDA_VISIBLE_DEVICES=4,5,6,7",
+			"echo $_CONDOR_AssignedGPUs $CUDA_VISIBLE_DEVICES", "GPU-b 5\n"},
+		{"", "ROCR_VISIBLE_DEVICES=2,3", "echo $ROCR_VISIBLE_DEVICES $CUDA_VISIBLE_DEVICES", "3\n"},
+		{"", "SLURM_JOB_ID=7 SLURM_CPUS_PER_TASK=4 SLURM_TRES_PER_TASK=cpu=4 SLURM_TRES_BIND=gres/gpu:per_task:2",
+			"echo $SLURM_CPUS_PER_TASK $SLURM_TRES_PER_TASK $SLURM_TRES_BIND", "2\n"},
+	} {
+		work := t.TempDir()
+		plan := packTracker(work, Partition{WholeNodes: true, NodeCores: 4, NodeGPUs: 2}).
+			planPack(Spec{Resources: siteapi.Resources{Cores: 2, GPUs: 1}})
+		tickets := filepath.Join(packsFolder, familyOf(plan.runner.Name))
+		writeBelow(t, work, "hosts", c.hosts)
+		writeBelow(t, work, filepath.Join(packsFolder, plan.runner.Name, WrapperFile), "")
+		for i, script := range []string{":", c.script} {
+			writeBelow(t, work, fmt.Sprintf("%s/%d,0,j%[2]d.1,j%[2]d", tickets, i), "")
+			writeBelow(t, work, fmt.Sprintf("j%d/wrapper", i), script+`; echo cause - >"${0%/*}/exit"`)
+		}
+
+		runner := exec.Command("/bin/sh", "-c", strings.Replace(string(plan.script(work, "")), "linger=", "linger=0 was=", 1))
+		runner.Dir, runner.Env = work, append(strings.Fields(c.given), IDVariable+"=7")
+		if out, err := runner.CombinedOutput(); err != nil || string(out) != c.want {
+			t.Errorf("%s: the second lane has %q, %v; want %q", c.given, out, err, c.want)
+		}
+	}
+}
+
+func writeBelow(t *testing.T, work, path, text string) {
+	t.Helper()
+	path = filepath.Join(work, path)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -22,6 +22,7 @@ free=
 @ID@
 @LEFTOVERS@
 @LANE@
+@STEP@
 
 # load LANE and save LANE: the variables of the attempt in a lane.
 load() { eval "pid=\$pid_$1 dir=\$dir_$1 key=\$key_$1 end=\$end_$1"; }
@@ -162,5 +163,7 @@ main() {
 	exit "$result"
 }
 
+# shellcheck disable=SC2086 # a list
+[ -z "${SLURM_CONSORT_LANE:-}" ] || enter_lane $SLURM_CONSORT_LANE
 main
 # end of the wrapper

@@ -17,6 +17,8 @@ const (
 	usageFile = "usage"
 	// nodeMemoryFile exists if a process was killed for memory, and it is not known to which lane of a runner it belonged.
 	nodeMemoryFile = "node-memory"
+	// outsideLaneFile exists if step.sh has refused a step of srun, and has ended the code.
+	outsideLaneFile = "outside-lane"
 )
 
 // stallTime is how long a code in such a lane may be idle after the kill. Tests shorten it.
@@ -66,6 +68,13 @@ func ReadSamples(dir string) Samples {
 		s.LargestBytes, s.TotalBytes, s.CPUSeconds, s.HasSteps = largest<<10, total<<10, float64(cpu)/100, steps > 0
 	}
 	return s
+}
+
+// HasOutgrownLane reports whether the code of an attempt was ended because Slurm could not give a step of its srun the
+// cores or GPUs of its lane. Whatever its status is, it must run again, in a batch job of its own.
+func HasOutgrownLane(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, outsideLaneFile))
+	return err == nil
 }
 
 // AddTo completes the record of an ended job. Its CPU time lacks the processes that were killed with their parents.

@@ -8,10 +8,14 @@ for name in $(awk 'BEGIN { for (name in ENVIRON) if (name ~ /^[A-Za-z_][A-Za-z0-
 		SLURM_JOB_NAME | PBS_JOBNAME | OAR_JOB_NAME) value=consort-$job-$epoch ;;
 		SLURM_SUBMIT_DIR | OAR_WORKDIR | OAR_O_WORKDIR | OAR_WORKING_DIRECTORY) value=$workdir ;;
 		SLURM_TASK_PID) value=$$ ;;
+		SLURM_OOM_KILL_STEP) value=1 ;; # the attempt fails anyway, and a task could wait for its killed worker
 		*) eval "value=\$$name" ;;
 		esac
 		set -- "$@" "$name=$value"
 		;;
 	esac
 done
+# Open MPI would move the tasks of all lanes to the first cores of the node.
+[ -z "${CONSORT_LANE:-}" ] ||
+	set -- "$@" OMPI_MCA_hwloc_base_binding_policy=none PRTE_MCA_hwloc_default_binding_policy=none
 

@@ -20,12 +20,14 @@ import (
 var variables = []string{
 	// The id.
 	"JOB_ID", "SLURM_JOBID", "PBS_JOBID", "OAR_JOBID", "LSB_JOBID", "SLUID", "SGE_TASK_ID", "PBS_JOBCOOKIE",
-	"_CONDOR_JOB_AD", "_CONDOR_SLOT",
+	"_CONDOR_JOB_AD", "_CONDOR_MACHINE_AD", "_CONDOR_SLOT",
 	// Folders that the batch system or a site's prolog makes.
 	"_CONDOR_SCRATCH_DIR", "SLURM_TMP", "SLURM_SCRATCH", "SLURM_LOCAL_SCRATCH", "SLURM_JOB_TMP", "SLURM_JOB_SCRATCH",
 	"PBS_JOBDIR", "PBS_JOBFS",
 	// Lists of all cores.
 	"PBS_NODEFILE", "OAR_NODEFILE", "OAR_NODE_FILE", "OAR_FILE_NODES", "PE_HOSTFILE",
+	// What a lane removes or replaces, to steer the steps of srun.
+	"SLURM_GPUS_PER_", "SLURM_TRES_PER_TASK", "SLURM_MEM_PER_CPU", "SLURM_MEM_PER_GPU", "SLURM_TASK_PROLOG",
 }
 
 // habits are safe only for a code that has a node, or a /tmp, for itself. They are searched only in text, because the
@@ -38,6 +40,8 @@ var habits = []struct {
 	{"/dev/shm", fixedPath(`/dev/shm`)},
 	{"pkill", regexp.MustCompile(`\bpkill\b`)},
 	{"killall", regexp.MustCompile(`\bkillall\b`)},
+	// With these options, Slurm chooses the cores or GPUs of the step, or the lane cannot.
+	{"srun", regexp.MustCompile(`\bsrun\b.*\s(--(exact|exclusive|gres|gpu|tres|\w+-per-gpu|task-prolog)|-G)`)},
 }
 
 // fixedPath matches a name in a folder, a deeper folder that the code makes, and a change into the folder itself. It

@@ -42,7 +42,7 @@ func TestPacking(t *testing.T) {
 	}
 	cluster := slurmtest.Start(t, slurmtest.Options{
 		Nodes: len(tests), Cores: 2, NoAccounting: true,
-		Lines: []string{"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE"},
+		Lines: []string{wholePartition},
 	})
 	nodes := strings.Fields(cluster.Run("sinfo", "-hN", "-p", "main", "-o", "%N"))
 
