@@ -50,6 +50,15 @@ delegate() {
 		echo +memory >"$1/cgroup.subtree_control" && group=$1
 } 2>/dev/null
 
+# remove_groups: Slurm cannot remove the control group of the batch job while there are groups in it.
+remove_groups() {
+	[ ! -d "$group/consort-runner-$$" ] || echo -memory >"$group/cgroup.subtree_control"
+	for own_group in "$group/consort-runner-$$" "$group"/consort-attempt-*; do
+		while read -r process; do echo "$process" >"$group/cgroup.procs"; done <"$own_group/cgroup.procs"
+		rmdir "$own_group"
+	done
+} 2>/dev/null
+
 # limit_memory: moves this process to a new control group for the attempt.
 limit_memory() {
 	[ -n "$group" ] && mkdir "$own_group" || return 1

@@ -159,6 +159,7 @@ main() {
 	trap 'pass_on USR2' USR2
 	trap 'pass_on XCPU' XCPU
 	run_attempts
+	[ -z "${group:-}" ] || remove_groups
 	command : >"$pack/$id.end"
 	exit "$result"
 }

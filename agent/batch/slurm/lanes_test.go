@@ -265,7 +265,7 @@ func TestCgroups2(t *testing.T) {
 	}
 	sitetest.OnSharedFS(t, []string{"CGROUPS=2"}, func(t *testing.T, _ *sitetest.SharedFS) {
 		options := sitetest.Options{Settings: []string{
-			"SUITE=sid", "ACCT=0", "CPUS=2", "EXTRA=MessageTimeout=60\n" + wholePartition,
+			"SUITE=sid", "ACCT=0", "CPUS=2", "MINJOBAGE=20", "EXTRA=MessageTimeout=60\n" + wholePartition,
 		}}
 		if isRoot {
 			t.Run("root", func(t *testing.T) { killsInCgroups2(t, sitetest.Start(t, sitetest.Slurm, options)) })
@@ -293,6 +293,9 @@ func killsInCgroups2(t *testing.T, site *sitetest.Site) {
 			want = batch.OutOfMemory
 		}
 		s.besideStep(script, want, func(j batchtest.Tracked) { s.Log(j.Output("\n")) })
+		eventually(s.T, "the runners have removed their control groups", func() bool {
+			return site.For(s).Run("sh", "-c", "find /sys/fs/cgroup -path '*/"+s.node+"_*' -name 'consort-*' 2>&-; true") == ""
+		})
 	})
 	run("Node", func(s *laneSite) {
 		jobs, _ := s.run("meet start; "+usesMuch, "meet start; "+runsLong)
