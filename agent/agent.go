@@ -6,6 +6,7 @@
 //   - offer.go: what a poll offers; disk.go, workfolder.go: whether there is room, and the file server answers
 //   - batchsystem.go: the supported batch systems
 //   - trial.go: trial jobs; refusals.go stops rules whose jobs the batch system refuses
+//   - suspects.go: connects package suspect, which finds broken nodes, with the batch system and the polls
 //   - policy.go: reads policy.toml and allows or refuses each lease by the rules of package policy
 //   - push.go, hostkeys.go: the SFTP servers that outputs are sent to, and their keys
 //   - sandbox.go: what jobs must not see or change; exposure.go: whether they can; layout.go: a safe folder
@@ -30,6 +31,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/crypto/ssh"
 
@@ -74,8 +76,9 @@ type Agent struct {
 	wg   sync.WaitGroup
 	stop context.CancelCauseFunc
 
-	exposed exposureCache
-	work    workDisk
+	exposed  exposureCache
+	work     workDisk
+	suspects atomic.Pointer[[]siteapi.Suspect]
 
 	slotMu sync.Mutex // held while an attempt takes a slot
 
@@ -186,6 +189,7 @@ func (a *Agent) openAll() (_ func() error, err error) {
 		return nil, err
 	}
 	rt.Batch, rt.Submitted, a.policy.batchProblem = a.batch, a.policy.refusals.submitted, a.batch.Problem
+	a.openSuspects()
 	return opened.closeAll, nil
 }
 
@@ -246,6 +250,7 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.reportStatus(ctx) })
 	a.wg.Go(func() { a.askWorkFolder(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
+	a.wg.Go(func() { a.watchSuspects(ctx) })
 	a.wg.Go(func() {
 		a.policy.refusals.watch(ctx, watchedFile{path: a.cfg.trialFile()}, NewBatchCheck(a.cfg).offer, a.logger)
 	})

@@ -57,7 +57,7 @@ func (a *Agent) totalCapacity() siteapi.Capacity {
 // part of the batch system that each selects. If the administrator has drained the site, it accepts none.
 func (a *Agent) offer() policySummary {
 	s := a.policy.summary()
-	s.exposure = a.knownExposure()
+	s.exposure, s.suspects = a.knownExposure(), a.suspectedNodes()
 	if drained, reason := status.Drained(a.cfg.State); drained {
 		s.drain, s.problem = true, siteapi.ProblemDrained
 		if reason != "" {

@@ -252,6 +252,7 @@ type policySummary struct {
 	drain      bool   // true: no job is accepted
 	problem    string // why
 	exposure   Exposure
+	suspects   []siteapi.Suspect
 }
 
 func (r policySummary) equal(other policySummary) bool { return reflect.DeepEqual(r, other) }

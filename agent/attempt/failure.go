@@ -60,11 +60,12 @@ func preparationFailure(err error) error {
 
 // checkResult decides after the end of the job whether the attempt failed: by how the job ended, then by its outputs.
 // If it did not, the outputs are uploaded next.
-func (a *Attempt) checkResult(ctx context.Context) error {
+func (a *Attempt) checkResult(ctx context.Context) (err error) {
 	end := a.end()
 	if end == nil {
 		return failf(definition.ClassSiteTransient, "the site has no information on how the job ended")
 	}
+	defer func() { a.judgeNode(*end, err) }()
 
 	bundle, err := a.loadDefinition(ctx)
 	if err != nil {

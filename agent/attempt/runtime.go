@@ -15,6 +15,7 @@ import (
 	"consort/agent/software"
 	"consort/agent/staging"
 	"consort/agent/stay"
+	"consort/agent/suspect"
 	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
@@ -50,6 +51,7 @@ type Runtime struct {
 	Downloader  *staging.Downloader
 	Fragments   *FragmentChain
 	Definitions *Definitions
+	Suspects    *suspect.Watch // nil: the site has only one machine
 	Logger      *slog.Logger
 
 	// Allow decides by the site's policy whether a job may run. The error names the clause that refuses, or is

@@ -71,6 +71,7 @@ type Spec struct {
 	RunLimit  time.Duration     // how long the code may run; 0: no limit
 	WallTime  time.Duration     // to request from the batch system; 0: as long as it allows. Tracker sets it
 	Placement Placement
+	Avoid     []string `json:",omitempty"` // nodes on which it must not run, for an Avoider. Tracker sets it
 }
 
 // Placement is where and on whose account a job runs in the batch system. It comes from the site's policy. An empty

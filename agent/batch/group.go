@@ -121,7 +121,7 @@ func (t *Tracker) sendArray(ctx context.Context, specs []Spec, wall time.Duratio
 	}
 
 	array.WallTime = wall
-	ids, err := t.arraySystem.SubmitArray(ctx, array, len(specs))
+	ids, err := t.submitArrayAvoiding(ctx, array, len(specs))
 	switch {
 	case errors.Is(err, ErrRejected), errors.Is(err, ErrBusy):
 		t.forgetArray(array.Name) // Slurm can list a refused job as failed

@@ -18,6 +18,7 @@ import (
 // runners for one kind of job. Packs that differ only in the run limit are a family, and share their tickets.
 //
 //	packs/FAMILY/NUMBER,LIMIT,JOB.EPOCH,FOLDER…  ticket of an attempt that waits; the runner that removes it runs it
+//	packs/FAMILY/0,avoid,NODE                    runners on this node take no tickets
 //	packs/FAMILY-LIMIT/wrapper                   script of the runners, which all have the name of this folder
 //	packs/FAMILY-LIMIT/ID.run                    a runner has started. A folder: the agent has dismissed the runner
 //	packs/FAMILY-LIMIT/ID.end                    it has ended

@@ -116,6 +116,7 @@ func (t *Tracker) watchPacks(ctx context.Context) {
 		for _, p := range packs {
 			t.lookForRunners(p)
 			t.setYield(p)
+			t.markAvoided(p)
 			t.sweepPack(p)
 		}
 		for family, tickets := range t.ticketsByFamily() {
@@ -218,6 +219,7 @@ func (t *Tracker) sweepPack(p *pack) {
 		return
 	}
 
+	t.unmarkAvoided(p)
 	_ = t.removeInPacks(familyOf(p.name)) // other packs may have tickets there
 	err := t.inPacks(func(root *os.Root) error { return root.RemoveAll(p.name) })
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -50,6 +50,7 @@ take_tickets() {
 	[ $((now - born)) -lt "$window" ] || is_open=
 	if [ $((now - born)) -ge "$turn" ] && command : <"$pack" && [ -e "$pack/yield" ]; then is_open=; fi
 	for ticket; do
+		[ "$ticket" != "$tickets/0,avoid,$host" ] || is_open= # it comes before all tickets
 		[ -n "$is_open" ] && [ -n "$free" ] || return 0
 		IFS=,
 		# shellcheck disable=SC2086 # the fields of the name

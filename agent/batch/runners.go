@@ -43,6 +43,8 @@ type pack struct {
 	failures     int       // runners that have ended since then without work, although there was some
 	refusedUntil time.Time
 	yieldChecked time.Time
+	avoids       []string // nodes that have a file among the tickets, if isMarked
+	isMarked     bool
 }
 
 // runner is a batch job of a pack.
@@ -157,14 +159,14 @@ func (t *Tracker) submitRunners(ctx context.Context, plan *packPlan, n int) (ids
 		return nil, fmt.Errorf("%w: write the script: %w", ErrRejected, err)
 	}
 	if t.arraySystem != nil && n > 1 {
-		ids, err = t.arraySystem.SubmitArray(ctx, plan.runner, n)
+		ids, err = t.submitArrayAvoiding(ctx, plan.runner, n)
 		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrBusy) {
 			return ids, err
 		}
 	}
 
 	for range min(n, submitBatch) {
-		r := t.system.Submit(ctx, []Spec{plan.runner})[0]
+		r := t.submitAvoiding(ctx, []Spec{plan.runner})[0]
 		if r.Err != nil {
 			return ids, r.Err
 		}

@@ -209,11 +209,11 @@ func (r Result) isUnanswered() bool {
 
 // submitEach submits single jobs. It submits refused ones again, without time to save the outputs.
 func (t *Tracker) submitEach(ctx context.Context, specs []Spec) []Result {
-	results := t.system.Submit(ctx, specs)
+	results := t.submitAvoiding(ctx, specs)
 	for i, spec := range specs {
 		if spec.mayBeTooLong(results[i].Err) {
 			spec.WallTime = spec.RunLimit
-			results[i] = t.system.Submit(ctx, []Spec{spec})[0]
+			results[i] = t.submitAvoiding(ctx, []Spec{spec})[0]
 		}
 	}
 	return results

@@ -63,6 +63,7 @@ func (c TrackerConfig) withDefaults() TrackerConfig {
 //   - members.go: find the members of arrays in queue and accounting
 //   - pack.go: let equal jobs share batch jobs. tickets.go has the jobs that wait for one, runners.go submits and
 //     dismisses these batch jobs, packfiles.go watches their files, and packed.go follows the jobs that run in them
+//   - avoid.go: keep jobs and runners away from some nodes
 //   - starts.go: notice that no job starts any more
 //   - capacity.go: what the batch system has, and whether it takes jobs; watchcapacity.go asks for it
 //   - pacer.go: the pauses between calls
@@ -99,6 +100,10 @@ type Tracker struct {
 	tickets     map[string]*ticket // by Spec.key
 	runnerPause map[string]pause   // by placement: no runners are submitted
 
+	avoidances     []Avoidance
+	avoiding       map[string]*avoiding // by the id of the batch job
+	redirectWanted chan struct{}        // a value makes redirectWaiting work now
+
 	starts           starts
 	capacityProblem  string    // why the batch system does not say what it has; empty: it does
 	queueProblem     string    // why the last answer of the queue could not be read; empty: it could
@@ -120,6 +125,7 @@ func NewTracker(cfg TrackerConfig) *Tracker {
 		arrays: map[string][]member{}, arrayLimits: map[string]sizeLimit{},
 		packs: map[string]*pack{}, tickets: map[string]*ticket{}, runnerPause: map[string]pause{},
 		packsWanted: make(chan struct{}, 1), runnersWanted: make(chan struct{}, 1),
+		avoiding: map[string]*avoiding{}, redirectWanted: make(chan struct{}, 1),
 	}
 	if direct || cfg.Work == "" {
 		t.cfg.Pack = false
@@ -149,6 +155,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		wg.Go(func() { t.sweepArrays(ctx) })
 		wg.Go(func() { t.watchPacks(ctx) })
 		wg.Go(func() { t.sendRunners(ctx) })
+		wg.Go(func() { t.redirectWaiting(ctx) })
 	}
 }
 

@@ -31,11 +31,6 @@ srun=@SRUN@
 boot=-
 [ ! -r /proc/sys/kernel/random/boot_id ] || read -r boot </proc/sys/kernel/random/boot_id
 
-host=${SLURM_JOB_NODELIST:-} # such as n[1-3]
-[ -n "$host" ] && [ "${#host}" -le 255 ] || host=${SLURMD_NODENAME:-}
-[ -n "$host" ] || [ ! -r /proc/sys/kernel/hostname ] || read -r host </proc/sys/kernel/hostname
-[ -n "$host" ] || host=$(uname -n)
-
 # announce EVENT: makes the agent look into the folder; see news.go. Without this, it does so some seconds later.
 announce() { command : >"$news/$job.$epoch.$1"; } 2>/dev/null
 

@@ -50,6 +50,7 @@ func WriteMetrics(path string, s *Status, freeBytes map[string]int64) error {
 	gauge("accepts_jobs", "1 if the site takes new jobs.", oneIf(s.Running && s.Problem == ""))
 	gauge("drained", "1 if the administrator has drained the site.", oneIf(s.Drained))
 	gauge("blocked_rules", "Rules of the policy that get no jobs.", int64(len(s.BlockedRules)))
+	gauge("suspected_nodes", "Nodes that may be broken.", int64(len(s.SuspectedNodes)))
 	gauge("slots", "Jobs that can be at the site at the same time.", int64(s.Slots))
 	gauge("free_slots", "Slots without a job.", int64(s.FreeSlots))
 	gauges("jobs", "Jobs at the site.", "stage", stages)

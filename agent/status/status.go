@@ -1,5 +1,6 @@
-// Package status connects a running agent with the commands of its administrator through two files in the state folder:
-// the agent writes what it does to status.json, and accepts no new jobs while there is a file drain.
+// Package status connects a running agent with the commands of its administrator through files in the state folder:
+// the agent writes what it does to status.json, accepts no new jobs while there is a file drain, and uses the nodes
+// again that have a file in the folder resumed.
 //
 // So the commands need no port and no lock, and also work for an agent on another node that shares the folder.
 package status
@@ -11,15 +12,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"consort/shared/atomicfile"
+	"consort/shared/siteapi"
 )
 
 const (
-	statusFile = "status.json"
-	drainFile  = "drain"
+	statusFile    = "status.json"
+	drainFile     = "drain"
+	resumedFolder = "resumed"
 )
 
 const (
@@ -48,6 +52,8 @@ type Status struct {
 
 	BlockedRules []BlockedRule `json:"blockedRules,omitempty"`
 	Unprotected  string        `json:"unprotected,omitempty"` // what jobs can do with the key and the policy
+
+	SuspectedNodes []siteapi.Suspect `json:"suspectedNodes,omitempty"` // that may be broken
 
 	StayingResults int   `json:"stayingResults"`
 	LostResults    int   `json:"lostResults"`  // of those
@@ -115,6 +121,32 @@ func Resume(state string) error {
 		return nil
 	}
 	return err
+}
+
+// ResumeNode makes the agent forget its suspicion against a node. It fails if the last status does not name the node.
+func ResumeNode(state, node string) error {
+	s, err := Read(state)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.SuspectedNodes, func(n siteapi.Suspect) bool { return n.Node == node }) {
+		return fmt.Errorf(`the node %q is not suspected; "consort-agent status" lists those that are`, node)
+	}
+	if err := os.MkdirAll(filepath.Join(state, resumedFolder), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(state, resumedFolder, node), nil, 0o600)
+}
+
+// TakeResumedNodes returns the nodes of ResumeNode, each once.
+func TakeResumedNodes(state string) (nodes []string) {
+	entries, _ := os.ReadDir(filepath.Join(state, resumedFolder)) // most sites have none
+	for _, e := range entries {
+		if os.Remove(filepath.Join(state, resumedFolder, e.Name())) == nil {
+			nodes = append(nodes, e.Name())
+		}
+	}
+	return nodes
 }
 
 // maxReason is the maximum length in bytes of the reason that users see.

@@ -39,14 +39,21 @@ The agent need not run. If it does, it follows within seconds.`,
 }
 
 func resumeCommand() *cobra.Command {
-	var configFile string
+	var configFile, node string
 	cmd := &cobra.Command{
 		Use:   "resume",
-		Short: "Accept new jobs again, after a drain",
+		Short: "Accept new jobs again, after a drain or on a repaired node",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := agent.LoadConfig(configFile)
 			if err != nil {
+				return err
+			}
+			if cmd.Flags().Changed("node") {
+				if err := status.ResumeNode(cfg.State, node); err != nil {
+					return err
+				}
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s gets jobs again.\n", node)
 				return err
 			}
 			if err := status.Resume(cfg.State); err != nil {
@@ -57,5 +64,6 @@ func resumeCommand() *cobra.Command {
 		},
 	}
 	addConfigFlag(cmd, &configFile)
+	cmd.Flags().StringVar(&node, "node", "", "only end the suspicion against the node with this `NAME`")
 	return cmd
 }

@@ -74,6 +74,9 @@ func printStatus(out io.Writer, s *status.Status) error {
 	for _, r := range s.BlockedRules {
 		fmt.Fprintf(out, "rule %-8d no jobs, %s\n", r.Rule, safeLine(r.Problem))
 	}
+	for _, n := range s.SuspectedNodes {
+		fmt.Fprintf(out, "node          %s may be broken: %s\n", safeLine(n.Node), safeLine(n.Details()))
+	}
 	if s.StayingResults > 0 {
 		fmt.Fprintf(out, "results       %d stay here and take %s; %d of them are lost\n",
 			s.StayingResults, config.Size(s.StayingBytes).Text(), s.LostResults)

@@ -72,6 +72,7 @@ func Run(t *testing.T, make func(t *testing.T) Fixture) {
 		{"Many", (*env).many},
 		{"Array", (*env).array},
 		{"ArrayQueued", (*env).arrayQueued},
+		{"Avoid", (*env).avoid},
 		{"Pack", (*env).pack},
 		{"RunLimit", (*env).runLimit},
 		{"SubmitTwice", (*env).submitTwice},

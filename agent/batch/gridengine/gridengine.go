@@ -1,11 +1,11 @@
-// Package gridengine runs jobs in Grid Engine, by its commands qsub, qstat, qacct, qdel, qselect and qconf. A job runs
-// on one node, without GPUs.
+// Package gridengine runs jobs in Grid Engine, by its commands qsub, qstat, qacct, qalter, qdel, qselect and qconf. A job
+// runs on one node, without GPUs.
 //
 //   - gridengine.go: queue, accounting, cancels and checks
 //   - submit.go: the options of qsub, and the meaning of its messages
 //   - jobs.go: the output of qstat and qacct
 //   - queues.go: queues, the parallel environment, and how memory is reserved
-//   - limits.go: the queues whose limits are high enough for a job
+//   - limits.go: the queues whose limits are high enough for a job; avoid.go: without some nodes
 package gridengine
 
 import (

@@ -76,7 +76,7 @@ func TestFaults(t *testing.T) {
 		t.Run("Jobs", func(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, *System, *sitetest.Site){
 				"Refused": refused, "CannotStart": cannotStart, "Deleted": deletedByAdministrator, "Directives": directives,
-				"NoProfile": noProfile,
+				"NoProfile": noProfile, "Redirected": redirected,
 			} {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
@@ -88,6 +88,26 @@ func TestFaults(t *testing.T) {
 		site.Kill(sitetest.GridEngine.Controller)
 		batchtest.Unavailable(t, s, "1")
 	})
+}
+
+// redirected changes a job that waits for the cores of another one.
+func redirected(t *testing.T, s *System, site *sitetest.Site) {
+	first, spec := startJob(t, s), newSpec(t, "true")
+	spec.Resources.Cores = 16
+	j := batchtest.Track(t, s, spec)
+	for _, c := range []struct {
+		avoid []string
+		want  string
+	}{{[]string{"n9"}, "*@!(n9|n9.*)"}, {nil, "*"}} {
+		spec.Avoid = c.avoid
+		err := s.Redirect(t.Context(), spec, []batch.Ref{{ID: "999999"}, j.Ref()})
+		_, queues, _ := strings.Cut(site.Run("qstat", "-j", j.Ref().ID), "hard_queue_list:")
+		if queues, _, _ = strings.Cut(queues, "\n"); err != nil || strings.TrimSpace(queues) != c.want {
+			t.Errorf("the job has the queues %q, %v; want %q", queues, err, c.want)
+		}
+	}
+	first.Cancel()
+	j.WaitEnd(batch.Exited)
 }
 
 func resources(t *testing.T, s *System) {

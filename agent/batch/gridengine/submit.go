@@ -80,7 +80,7 @@ func (s *System) submit(ctx context.Context, spec batch.Spec, cell settings, id 
 	if err != nil {
 		return "", err
 	}
-	if spec.Placement.Partition, err = s.fittingQueues(ctx, spec, cell); err != nil {
+	if spec.Placement.Partition, err = s.queuesOf(ctx, spec, cell); err != nil {
 		return "", err
 	}
 

@@ -1,10 +1,10 @@
 // Package htcondor runs jobs in HTCondor, by its commands condor_submit, condor_q, condor_history, condor_rm,
-// condor_status and condor_config_val. A job runs on one machine that shares the agent's files.
+// condor_qedit, condor_status and condor_config_val. A job runs on one machine that shares the agent's files.
 //
 //   - htcondor.go: queue, history and cancels
 //   - submit.go: the submit description, and the options of the policy
 //   - jobs.go: what the attributes of a job mean
-//   - slots.go: the machines of the pool
+//   - slots.go: the machines of the pool; avoid.go: those that jobs must not get
 package htcondor
 
 import (

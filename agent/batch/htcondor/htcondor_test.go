@@ -69,7 +69,7 @@ func TestFaults(t *testing.T) {
 		t.Run("Jobs", func(t *testing.T) {
 			for name, test := range map[string]func(*testing.T, *System, *sitetest.Site){
 				"Resources": resources, "Refused": refused, "CannotStart": cannotStart, "Evicted": evicted,
-				"Held": heldAndReleased, "Removed": removedByAdministrator, "Warned": warned,
+				"Held": heldAndReleased, "Removed": removedByAdministrator, "Warned": warned, "Redirected": redirected,
 			} {
 				t.Run(name, func(t *testing.T) { t.Parallel(); test(t, s, site.For(t)) })
 			}
@@ -176,6 +176,26 @@ func heldAndReleased(t *testing.T, s *System, site *sitetest.Site) {
 	j.WaitState(batch.Held)
 	site.Run("condor_qedit", j.Ref().ID, "Wait", "false")
 	site.Run("condor_release", j.Ref().ID)
+	j.WaitEnd(batch.Exited)
+}
+
+// redirected makes a waiting job avoid the only machine, which Redirect refuses to do. A later job passes it.
+func redirected(t *testing.T, s *System, site *sitetest.Site) {
+	spec := newSpec(t, "true")
+	spec.Placement.Options = []string{"+Wait = true"}
+	j := batchtest.Track(t, s, spec)
+	refs, machine := []batch.Ref{j.Ref()}, strings.Fields(site.Run("condor_status", "-af", "Machine"))[:1]
+	if err := s.setAvoided(t.Context(), machine, refs); err != nil {
+		t.Fatal(err)
+	}
+	site.Run("condor_qedit", j.Ref().ID, "Wait", "false")
+	batchtest.Track(t, s, newSpec(t, "true")).WaitEnd(batch.Exited)
+	if state := j.Verdict().State; state != batch.Queued {
+		t.Errorf("a job that avoids the only machine is %s, want queued", state)
+	}
+	if err := s.Redirect(t.Context(), spec, refs); err != nil {
+		t.Fatal(err)
+	}
 	j.WaitEnd(batch.Exited)
 }
 

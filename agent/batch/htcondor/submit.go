@@ -49,6 +49,10 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 		return nil, err
 	}
 
+	if err := s.checkOthersFit(ctx, spec); err != nil {
+		return nil, err
+	}
+
 	// With -disable, condor_submit opens none of the job's files. A code could have put links in their place.
 	a := s.runner.Run(ctx, program.Command{
 		Name: "condor_submit", Args: []string{"-terse", "-disable", "-"}, IsSubmit: true,
@@ -125,8 +129,9 @@ func description(spec batch.Spec, size int) string {
 		add("request_gpus = %d", r.TotalGPUs())
 	}
 
-	add("requirements = NumJobStarts == 0 && %s\nperiodic_remove = %s || %s",
-		requirements(spec.Placement), interrupted, withoutFolder)
+	add("+%s = %s", avoidAttribute, avoidPattern(spec.Avoid))
+	add("requirements = NumJobStarts == 0 && %s && %s\nperiodic_remove = %s || %s",
+		notAvoided("MY."+avoidAttribute), requirements(spec.Placement), interrupted, withoutFolder)
 	if spec.WallTime > 0 {
 		add("periodic_hold = JobStatus == 2 && time() - JobCurrentStartDate - CumulativeSuspensionTime > %.0f",
 			math.Ceil(spec.WallTime.Seconds()))

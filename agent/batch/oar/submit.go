@@ -53,7 +53,7 @@ func (s *System) SubmitArray(ctx context.Context, spec batch.Spec, size int) ([]
 	args := append([]string{
 		"--name=" + spec.Name, "--resource=" + wanted, "--array=" + strconv.Itoa(size),
 		"--directory=" + spec.Dir, "--stdout=" + batch.LogFile, "--stderr=" + batch.LogFile,
-	}, slices.Concat(warning, spec.Placement.Options)...)
+	}, slices.Concat(warning, spec.Placement.Options, avoidOption(spec))...)
 	if account := spec.Placement.Account; account != "" {
 		args = append(args, "--project="+account)
 	}
@@ -76,6 +76,27 @@ func addWarning(spec *batch.Spec) []string {
 		wait = min(wait, spec.WallTime/2)
 	}
 	return []string{fmt.Sprintf("--checkpoint=%.0f", wait.Seconds()), fmt.Sprintf("--signal=%d", syscall.SIGUSR2)}
+}
+
+// AvoidsNodes implements batch.Avoider. OAR cannot change a job in its queue.
+func (*System) AvoidsNodes() {}
+
+// avoidOption returns the option for the nodes that a job avoids, if there are any. The last --property counts, so it
+// repeats that of the policy.
+func avoidOption(spec batch.Spec) []string {
+	if len(spec.Avoid) == 0 {
+		return nil
+	}
+	var terms []string
+	for _, o := range spec.Placement.Options {
+		if own, found := strings.CutPrefix(o, "--property="); found {
+			terms = []string{"(" + own + ")"}
+		}
+	}
+	for _, node := range spec.Avoid {
+		terms = append(terms, fmt.Sprintf("network_address <> '%s' AND network_address NOT LIKE '%[1]s.%%'", node))
+	}
+	return []string{"--property=" + strings.Join(terms, " AND ")}
 }
 
 // request returns the value of the option --resource. OAR reserves cores, but no memory. So a job gets as many cores

@@ -8,6 +8,7 @@
 //   - resources.go: the ways to ask for memory, cores and GPUs
 //   - advise.go: the setting with which Slurm takes a job that it has refused
 //   - array.go: job arrays and the ids of their members
+//   - avoid.go: nodes that jobs must not get
 //   - parse.go: the output of squeue and sacct
 //   - preempt.go: jobs that fail because they are about to be preempted
 //   - check.go: problems that an administrator can correct
@@ -41,6 +42,7 @@ var (
 	_ batch.ArraySubmitter = (*System)(nil)
 	_ batch.Adviser        = (*System)(nil)
 	_ batch.Shortener      = (*System)(nil)
+	_ batch.Redirector     = (*System)(nil)
 )
 
 // New returns a System. It starts nothing; see Check.

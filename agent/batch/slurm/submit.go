@@ -37,6 +37,13 @@ func (s *System) sbatch(ctx context.Context, spec batch.Spec, more ...string) (s
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", batch.ErrBusy, err)
 	}
+	if len(spec.Avoid) > 0 {
+		nodes, err := excluded(spec)
+		if err != nil {
+			return "", program.Reject(err)
+		}
+		more = append(more, "--exclude="+nodes)
+	}
 	c := l.command(spec, s.settings, more...)
 	c.Stdin = script
 	a := s.run(ctx, c)

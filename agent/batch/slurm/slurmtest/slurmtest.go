@@ -63,6 +63,11 @@ func Start(t testing.TB, o Options) *Cluster {
 // For returns the cluster for a subtest. Its methods fail the subtest if something goes wrong.
 func (c *Cluster) For(t testing.TB) *Cluster { return &Cluster{c.Site.For(t), c.ConfFile} }
 
+// NodePrefix returns what the names of the nodes have before their number.
+func (c *Cluster) NodePrefix() string {
+	return strings.TrimSuffix(strings.Fields(c.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0], "1")
+}
+
 // SetPartition sets the state of a partition: UP, DOWN, DRAIN or INACTIVE.
 func (c *Cluster) SetPartition(name, state string) {
 	c.Run("scontrol", "update", "PartitionName="+name, "State="+state)

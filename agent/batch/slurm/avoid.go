@@ -1,0 +1,64 @@
+package slurm
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"consort/agent/batch"
+	"consort/agent/batch/program"
+)
+
+// AvoidsNodes implements batch.Avoider.
+func (*System) AvoidsNodes() {}
+
+// excluded returns the nodes that the policy excludes, and those that the job avoids. The last option of the policy
+// counts. With a slash, its value is a file of names.
+func excluded(spec batch.Spec) (string, error) {
+	own := ""
+	for _, o := range spec.Placement.Options {
+		if name, value, _ := strings.Cut(o, "="); name == "--exclude" || name == "--exclud" {
+			own = value
+		}
+	}
+	if strings.Contains(own, "/") {
+		data, err := os.ReadFile(own)
+		if err != nil {
+			return "", fmt.Errorf("read the nodes that the policy excludes: %w", err)
+		}
+		own = comments.ReplaceAllString(string(data), "")
+	}
+	return strings.Join(append(strings.Fields(own), spec.Avoid...), ","), nil
+}
+
+var (
+	comments = regexp.MustCompile(`#.*`)
+	// notWaiting are the messages of scontrol for a job that has started or ended. It continues with the other jobs.
+	notWaiting = regexp.MustCompile(`no longer pending|already finished|Invalid job id`)
+)
+
+// Redirect implements batch.Redirector. It changes whole arrays, which Slurm would otherwise split into their members.
+func (s *System) Redirect(ctx context.Context, spec batch.Spec, refs []batch.Ref) error {
+	nodes, err := excluded(spec)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, r := range refs {
+		id, _, _ := strings.Cut(r.ID, "_")
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	for some := range slices.Chunk(slices.Compact(ids), maxRefs) {
+		a := s.run(ctx, program.Command{
+			Name: "scontrol", Args: []string{"update", "JobId=" + strings.Join(some, ","), "ExcNodeList=" + nodes},
+		})
+		if a.Err != nil && (!a.IsComplete || !notWaiting.MatchString(a.Out+a.Message)) {
+			return a.Err
+		}
+	}
+	return nil
+}
