@@ -145,7 +145,7 @@ mkdir state report
 echo $n >state/begun
 %s
 trap 'exit 85' USR1
-[ -z "$PAUSES" ] || while :; do : >ready; sleep 0.1; done
+[ -z "$PAUSES" ] || while :; do : >ready; sleep 0.5; done
 fi
 %s`, scratch, &first, &second)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"consort/agent/batch"
+	"consort/agent/jobfile"
 	"consort/shared/userapi"
 	"consort/shared/uws"
 )
@@ -173,6 +174,7 @@ func stopFirstParts(w *wayRun, ids []string) {
 	eventually(w, "all codes have reached their middle", func() error {
 		ids = slices.DeleteFunc(ids, func(id string) bool {
 			dir := filepath.Join(w.workFolder(w.way.name), id+"-1")
+			_, _ = jobfile.Refresh(filepath.Join(dir, "work"))
 			_, err := os.Stat(filepath.Join(dir, "work", "ready"))
 			return err == nil && batch.RequestNotice(filepath.Join(dir, "meta"), batch.NoticeWallTime) == nil ||
 				uws.Phase(w.job(userapi.Ref{ID: id}).Phase).Final()
