@@ -201,6 +201,7 @@ func (a *Attempt) awaitForget(ctx context.Context) error {
 		if a.currentOrder() != orderForget {
 			return err
 		}
+		return nil // the order has ended ctx, and a removal on a file server takes long; the next step does it
 	}
 	return a.forget(ctx)
 }
