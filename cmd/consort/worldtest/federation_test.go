@@ -44,14 +44,15 @@ type batchSite struct {
 	crashed time.Time // when its controller was killed
 }
 
-// batchSites returns the sites of the federation, with some cores each. Slurm has accounting only in the full test.
-func batchSites(cores int) []*batchSite {
+// batchSites returns the sites of the federation, with some cores each. Slurm has accounting only in the full test,
+// and not in the guest with NFS, where its database does not run.
+func batchSites(cores int, hasAccounting bool) []*batchSite {
 	return []*batchSite{{
 		name: "nancay", system: sitetest.GridEngine, settings: []string{fmt.Sprint("CPUS=", cores)},
 		queue: []string{"qstat", "-u", "*"}, daemons: "sge_qmaster sge_execd",
 	}, {
 		name: "meudon", system: sitetest.Slurm,
-		settings: []string{fmt.Sprint("CPUS=", cores/2), map[bool]string{true: "ACCT=1", false: "ACCT=0"}[*soak]},
+		settings: []string{fmt.Sprint("CPUS=", cores/2), map[bool]string{true: "ACCT=1", false: "ACCT=0"}[hasAccounting]},
 		queue:    []string{"squeue", "--noheader"}, daemons: "munged mariadbd slurmdbd slurmctld slurmscriptd slurmd",
 	}, {
 		name: "paris", system: sitetest.HTCondor, settings: []string{fmt.Sprint("CPUS=", cores)},
@@ -66,7 +67,7 @@ const coordinatorHost = 1
 // newFederation starts everything. Agents and jobs run as an ordinary account.
 func newFederation(t *testing.T, tr trial) *federation {
 	t.Helper()
-	sites := batchSites(tr.cores)
+	sites := batchSites(tr.cores, *soak && tr.fs == nil)
 	hosts := testenv.NewHosts(t, coordinatorHost+len(sites))
 	address := hosts.Address(coordinatorHost) + ":0"
 	s := &federation{hosts: hosts, sites: sites, standalone: &standalone{

@@ -42,12 +42,16 @@ func TestNFS(t *testing.T) {
 	})
 }
 
+// busyGuestLimit is waitLimit for many jobs on the guest's one CPU. It is still shorter than the caches.
+const busyGuestLimit = 7 * time.Minute
+
 // TestFaultsOnNFS is TestFaults with the work folders on NFS 3, whose server also hangs.
 func TestFaultsOnNFS(t *testing.T) {
 	needSoak(t)
 	programs(t)
 	settings := []string{"OPTIONS=vers=3,actimeo=600", "MEMORY=6000"}
 	sitetest.OnSharedFS(t, settings, func(t *testing.T, fs *sitetest.SharedFS) {
+		waitLimit = busyGuestLimit
 		plain := nfsTrial
 		plain.fs = fs
 		packed := plain
@@ -61,6 +65,7 @@ func TestFaultsOnNFS(t *testing.T) {
 func TestWaysAgreeOnNFS(t *testing.T) {
 	needSoak(t)
 	sitetest.OnSharedFS(t, []string{"MEMORY=6000"}, func(t *testing.T, fs *sitetest.SharedFS) {
+		waitLimit = busyGuestLimit
 		compareWays(t, startWaysCluster(t, fs.Enter(sitetest.Node)), fs.Folder("ways", "nobody"), 1, 1)
 	})
 }

@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// Time limits. waitLimit is long, because a slow machine is no error. stopLimit is promised to users.
-const (
-	waitLimit = 2 * time.Minute
-	stopLimit = 5 * time.Second
-)
+// waitLimit is long, because a slow machine is no error. Tests that fill the guest with NFS make it longer.
+var waitLimit = 2 * time.Minute
+
+// stopLimit is promised to users.
+const stopLimit = 5 * time.Second
 
 // process is a running program of Consort, in its own process group.
 type process struct {
