@@ -237,7 +237,7 @@ func (a *Agent) connect(key ed25519.PrivateKey) error {
 
 // run continues the attempts in the journal, and then polls for more.
 func (a *Agent) run(ctx context.Context) error {
-	defer a.wg.Wait()
+	defer a.watchWorkFolder()()
 	defer a.stop(nil)
 	if err := a.resumeAttempts(ctx); err != nil {
 		return err
@@ -248,7 +248,6 @@ func (a *Agent) run(ctx context.Context) error {
 	a.wg.Go(func() { a.batch.Run(ctx) })
 	a.wg.Go(func() { a.watchPolicy(ctx) })
 	a.wg.Go(func() { a.reportStatus(ctx) })
-	a.wg.Go(func() { a.askWorkFolder(ctx) })
 	a.wg.Go(func() { a.reportWorkProblems(ctx) })
 	a.wg.Go(func() { a.watchSuspects(ctx) })
 	a.wg.Go(func() {

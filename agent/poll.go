@@ -40,6 +40,9 @@ func (a *Agent) sendLastPoll(ctx context.Context) {
 	defer cancel()
 	last := a.pollRequest(a.offer())
 	last.Drain, last.Problem, last.Wait = true, "the agent was stopped", 0
+	if problem := a.workProblem(); problem != "" { // a new agent cannot start either
+		last.Problem = problem + ", and " + last.Problem
+	}
 	if _, err := a.client.Poll(ctx, last); err != nil {
 		a.logger.Debug("cannot report to the coordinators that the agent stops", "error", err)
 	}

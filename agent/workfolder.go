@@ -42,6 +42,13 @@ func (w *workDisk) ask(dir string) {
 	w.answered, w.disk, w.err, w.asked = true, disk, err, time.Time{}
 }
 
+// isSilent reports whether the open question has had no answer for long.
+func (w *workDisk) isSilent() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.asked.IsZero() && time.Since(w.asked) >= workSilence
+}
+
 // workSpace returns the size and the free space of the work folder's file system. They are zero after an error.
 func (a *Agent) workSpace() unix.Statfs_t {
 	w := &a.work
@@ -59,21 +66,37 @@ func (a *Agent) workSpace() unix.Statfs_t {
 // workProblem returns why the work folder cannot be used, or "".
 func (a *Agent) workProblem() string {
 	w := &a.work
+	if w.isSilent() {
+		return fmt.Sprintf("%s %s does not answer", siteapi.ProblemWorkFolder, a.rt.Dir)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case !w.asked.IsZero() && time.Since(w.asked) >= workSilence:
-		return fmt.Sprintf("%s %s does not answer", siteapi.ProblemWorkFolder, a.rt.Dir)
-	case w.err != nil:
+	if w.err != nil {
 		return fmt.Sprintf("%s %s cannot be used: %v", siteapi.ProblemWorkFolder, a.rt.Dir, w.err)
 	}
 	return ""
 }
 
-// askWorkFolder keeps a.work up to date until ctx ends.
-func (a *Agent) askWorkFolder(ctx context.Context) {
-	for retry.Sleep(ctx, workCheckGap) == nil {
-		a.work.ask(a.rt.Dir)
+// watchWorkFolder keeps a.work up to date. The function that it returns waits for all goroutines of the agent, unless
+// the work folder does not answer: calls that wait for it end only with the process.
+func (a *Agent) watchWorkFolder() (wait func()) {
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for retry.Sleep(ctx, workCheckGap) == nil {
+			a.work.ask(a.rt.Dir)
+		}
+	}()
+	return func() {
+		go func() { a.wg.Wait(); stop() }()
+		for !a.work.isSilent() {
+			select {
+			case <-ended:
+				return
+			case <-time.After(time.Second):
+			}
+		}
 	}
 }
 
