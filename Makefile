@@ -84,7 +84,7 @@ soak: $(TOOLS)/gotestsum soak-cluster ## the long tests in full: random historie
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestFaults$$|TestUntidyCodes' ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestMemoryCap ./cmd/consort/worldtest -soak
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run TestWaysAgree -skip NFS ./cmd/consort/worldtest -soak -seed $(SEED)
-	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 2h -run OnNFS ./cmd/consort/worldtest -soak -seed $(SEED)
+	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 2h -run NFS ./cmd/consort/worldtest -soak -seed $(SEED)
 	CGO_ENABLED=0 $(TESTRUN) go test -v -timeout 1h -run 'TestSlurms|TestCutUpload|TestRebound' ./cmd/consort/worldtest -soak
 
 soak-cluster: $(TESTRUN) ## clusters under faults for SOAKTIME, then 20 kills of the leader and an upgrade; needs root

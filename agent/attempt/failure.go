@@ -98,8 +98,8 @@ func (a *Attempt) failureOf(end batch.Record, d *definition.Definition) error {
 		a.notef(siteapi.DoubtNote + "the node ran out of memory, and a process of this job or of another one was killed")
 	}
 	end.Reason = a.general(end.Reason)
-	if batch.HasUnaskedNodes(a.dir.meta()) {
-		a.notef(siteapi.DoubtNote + "the further nodes could not be asked whether the site's disk has accepted their files")
+	if doubt := batch.DoubtOfFiles(a.dir.meta()); doubt != "" {
+		a.notef("%s%s", siteapi.DoubtNote, doubt)
 	}
 	exit, err := batch.ReadExit(a.dir.meta())
 	if err == nil && exit.Error != "" && (end.Cause == batch.Exited || d.Checkpoint != nil && exit.Error == "sync") {

@@ -82,7 +82,7 @@ func (a *Attempt) prepareOnDisk(ctx context.Context) (func(*entryData), error) {
 	reports := a.startReports(ctx)
 	defer reports.stop()
 	facts := a.facts()
-	facts.Reason = "the disk of the site is full"
+	facts.Reason = "the disk of the site is full, or its quota"
 	reports.report("staging", facts)
 	a.setWaitsForDisk(true)
 	defer a.setWaitsForDisk(false)

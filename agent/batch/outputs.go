@@ -14,6 +14,8 @@ const (
 	refusedFile = "refused"
 	// unaskedFile exists if the wrapper could not ask all nodes of the job about such files.
 	unaskedFile = "unasked"
+	// refusalsFile exists if a file server has refused any write of the node while the code ran.
+	refusalsFile = "refusals"
 )
 
 var (
@@ -43,8 +45,20 @@ func readRefused(dir string) string {
 	return refusalPrefix.ReplaceAllString(strings.ToValidUTF8(line, "?"), "")
 }
 
-// HasUnaskedNodes reports whether files that the code wrote on further nodes may be cut without the wrapper knowing it.
-func HasUnaskedNodes(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, unaskedFile))
-	return err == nil
+// DoubtOfFiles returns why files of the code may be cut although the wrapper has found no refused one, or "".
+func DoubtOfFiles(dir string) string {
+	exists := func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return err == nil
+	}
+	switch {
+	case exists(refusedFile):
+		return ""
+	case exists(refusalsFile):
+		return "the file server refused a write of this job or of another one on its node, as at a full quota. " +
+			"That matters if the code has removed the file, or has ignored an error of writing"
+	case exists(unaskedFile):
+		return "the further nodes could not be asked whether the file server has accepted their files"
+	}
+	return ""
 }

@@ -3,6 +3,18 @@
 refused_script=@REFUSED@
 eval "$refused_script"
 
+# has_new_refusals: whether an NFS server has refused a write of this node, for any job, since the last call.
+refusals=
+has_new_refusals() {
+	[ -d /proc/fs/nfsfs ] || return 1
+	refusals_before=$refusals
+	refusals=$(awk '$1 == "WRITE:" || $1 == "COMMIT:" { n += $10 } END { print n + 0 }' /proc/self/mountstats)
+	[ "${refusals:-0}" -gt "${refusals_before:-0}" ]
+}
+has_new_refusals
+
+create() { command : >>"$1"; }
+
 write_refused() { printf '%.4000s\ndone\n' "$refused" >"$dir/refused" && is_whole "$dir/refused"; }
 
 # ask_nodes: sets refused to what all nodes report. A job that the batch system ends has only seconds left.
@@ -11,7 +23,7 @@ ask_nodes() {
 	[ "$cause" != signal ] || seconds=5
 	# shellcheck disable=SC2016 # the inner shell expands it
 	refused=$(on_nodes "$seconds" LC_ALL=C /bin/sh -c "$refused_script"'refused_files "$@"; exit 0' sh @OWN@) && return
-	[ "$(stat -f -c %T "$dir")" != nfs ] || command : >"$dir/unasked" # others refuse a write at once
+	[ "$(stat -f -c %T "$dir")" != nfs ] || create "$dir/unasked" # others refuse a write at once
 	[ -n "$refused" ] || refused=$(refused_files @OWN@)
 }
 
@@ -19,7 +31,7 @@ ask_nodes() {
 # end. It reports each only once, so the file refused exists before the question, and is empty until the answer.
 check_early() (
 	trap '' TERM
-	command : >"$dir/refused" || exit 0
+	create "$dir/refused" || exit 0
 	refused=$(refused_files @OWN@)
 	[ -n "$refused" ] || exec rm -f "$dir/refused"
 	signal_group TERM # the attempt fails in any case

@@ -1,26 +1,21 @@
 # shellcheck shell=sh disable=SC2034,SC2154 # a part of wrapper.sh: watches the processes of the code on this node
 
 stall=@STALL@ # in units of 10 ms
-mounts=/proc/self/mountstats
-[ -r $mounts ] || mounts=
 
 # take_sample: updates the file usage, which sample.go describes. Pss counts a page that processes share only once.
 # It also notes the last samples before which the processes have computed, and have done anything.
 take_sample() {
 	find_leftovers || return 0
-	# shellcheck disable=SC2046,SC2086 # six numbers; no file or one
+	# shellcheck disable=SC2046 # five numbers
 	set -- $(read_leftovers stat io status smaps_rollup | awk '
 		$1 == "VmHWM:" && $2 > largest { largest = $2 }
 		$1 == "VmRSS:" { resident += $2 }
 		$1 == "Pss:" { own += $2 }
 		$1 == "Name:" && $2 == "srun" { steps = 1 }
 		$1 == "rchar:" || $1 == "wchar:" { bytes += $2 }
-		$1 == "WRITE:" || $1 == "COMMIT:" { errors += $10 }
 		sub(/^[0-9]+ \(.*\) /, "") { ticks += $12 + $13 + $14 + $15 }
-		END { printf "%.0f %.0f %.0f %d %.0f %.0f\n", largest, own ? own : resident, ticks, steps, bytes, errors }
-	' - $mounts)
-	[ "$#" = 6 ] || return 0
-	[ "$6" = "$write_errors" ] || { write_errors=$6 && check_early; } # an NFS server has refused a write of this node
+		END { printf "%.0f %.0f %.0f %d %.0f\n", largest, own ? own : resident, ticks, steps, bytes }')
+	[ "$#" = 5 ] || return 0
 
 	[ "$1" -le "$largest" ] || largest=$1
 	[ "$2" -le "$total" ] || total=$2
@@ -60,7 +55,7 @@ flush_logs() {
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
 	pause='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
-	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 write_errors=0
+	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
@@ -73,6 +68,7 @@ watch_code() {
 
 		sampled_at=$now gap=$((now - began < 30000 ? (now - began) / 10 : 3000))
 		take_sample
+		! has_new_refusals || check_early
 		read_clock
 		next=$((sampled_at + gap))
 		[ "$total" -lt 8000000 ] || next=$((next + 30 * (now - sampled_at))) # Pss of many GiB takes seconds

@@ -44,10 +44,11 @@ until_written() {
 	until "$@"; do
 		tries=$((tries + 1))
 		[ "$tries" -lt 600 ] && [ -w "$dir" ] || exit 74 # without the folder, waiting is useless
-		[ "$tries" != 2 ] || { chmod +t "$dir" && announce full; }
+		[ "$tries" != 1 ] || [ ! -e "$dir/room" ] || { rm -f "$dir/room" && continue; }
+		[ "$tries" != 3 ] || { chmod +t "$dir" && announce full; }
 		sleep 1
 	done
-	[ "$tries" -lt 2 ] || chmod -t "$dir"
+	[ "$tries" -lt 3 ] || chmod -t "$dir"
 }
 
 # is_whole FILE: whether the last line is "done". NFS can accept a write and refuse it when the file is closed, and a
@@ -78,6 +79,9 @@ until_written claim_start
 until_written write_started
 announce started
 
+# A code can use up the quota itself, and its files are removed only after its end is known. So keep room for that.
+printf '%16384s' '' 2>/dev/null >"$dir/room"
+
 # write_exit STATUS PROBLEM: writes how the code ended. The times of the files started and exit are those of its start
 # and end, which saves two processes for the command date.
 write_exit() {
@@ -96,6 +100,7 @@ write_exit() {
 # the file exit is. If a power cut within seconds destroys the file exit, the code runs again.
 finish() {
 	trap '' TERM HUP USR1 USR2 XCPU PIPE # the code has ended
+	! has_new_refusals || until_written create "$dir/refusals"
 	until_written write_exit "$1" "${2:--}"
 	sync_outputs || until_written write_exit "$1" sync
 	"$sync" "$dir" "$dir"/* 2>/dev/null
@@ -115,9 +120,8 @@ finish() {
 @SIGNALS@
 cd "$workdir" || finish 126 workdir
 command : <"$stdin" || finish 126 stdin
-create_log() { command : >>"$1"; }
-create_log "$stdout" || { [ -w "${stdout%/*}" ] && until_written create_log "$stdout"; } || finish 126 stdout
-create_log "$stderr" || { [ -w "${stderr%/*}" ] && until_written create_log "$stderr"; } || finish 126 stderr
+create "$stdout" || { [ -w "${stdout%/*}" ] && until_written create "$stdout"; } || finish 126 stdout
+create "$stderr" || { [ -w "${stderr%/*}" ] && until_written create "$stderr"; } || finish 126 stderr
 
 # signal_group SIGNAL: the code leads a process group of its own, if there is the command setsid.
 signal_group() { kill -s "$1" -- "-$pid" 2>/dev/null || kill -s "$1" "$pid" 2>/dev/null; }

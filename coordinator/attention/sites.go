@@ -108,7 +108,7 @@ func blockedLines(site string, status *sites.Status) []userapi.Attention {
 	switch {
 	case status.Problem == siteapi.ProblemDiskFull:
 		line.Kind, line.Title = kindSiteDisk, fmt.Sprintf("the disk of site %s is full", site)
-		line.Action = "At the site, make room in the folders state and work of the agent."
+		line.Action = "At the site, make room in the folders state and work of the agent. Check its quota too."
 	case strings.HasPrefix(status.Problem, siteapi.ProblemWorkFolder):
 		line.Title = fmt.Sprintf("site %s takes no jobs: %s", site, oneLine(status.Problem))
 		line.Effect = "The jobs that are there wait. " + goElsewhere

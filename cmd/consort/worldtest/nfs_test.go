@@ -32,8 +32,8 @@ func TestNFS(t *testing.T) {
 			name string
 			test func(nfsUser)
 		}{
-			{"news", nfsUser.seesNews}, {"quota", nfsUser.meetsQuota}, {"hang", nfsUser.meetsHang},
-			{"doctor", nfsUser.asksDoctor},
+			{"news", nfsUser.seesNews}, {"quota", nfsUser.meetsQuota}, {"own quota", nfsUser.fillsQuota},
+			{"hang", nfsUser.meetsHang}, {"doctor", nfsUser.asksDoctor},
 		} {
 			if !t.Run(c.name, func(t *testing.T) { c.test(nfsUser{w.userIn(t), w, fs.For(t)}) }) {
 				return // its jobs still have the cores
@@ -81,6 +81,7 @@ type nfsWorld struct {
 	*standalone
 	cluster *slurmtest.Cluster
 	work    string
+	owner   testing.TB // the test with which the programs end
 }
 
 func newNFSWorld(t *testing.T, fs *sitetest.SharedFS) *nfsWorld {
@@ -89,6 +90,7 @@ func newNFSWorld(t *testing.T, fs *sitetest.SharedFS) *nfsWorld {
 		standalone: &standalone{world: newWorld(t), http: testenv.ReserveAddress(t), sftp: testenv.ReserveAddress(t)},
 		cluster:    slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 1, Daemons: fs.Enter(sitetest.Node)}),
 		work:       fs.Folder("work", sitetest.Account),
+		owner:      t,
 	}
 	w.token = aliceToken
 	w.share(t)
@@ -109,10 +111,14 @@ func newNFSWorld(t *testing.T, fs *sitetest.SharedFS) *nfsWorld {
 		Format: policy.Format, Allow: []policy.Rule{{Definition: "shell", Versions: []string{policy.AnyVersion}}},
 	})
 	w.cluster.Run("chown", "-R", sitetest.Account, w.agentDir())
+	w.runAgent(t)
+	return w
+}
+
+func (w *nfsWorld) runAgent(t testing.TB) {
 	run := w.asAgent(w.programs.Agent, "run", "--config", filepath.Join(w.agentDir(), "agent.toml"))
 	w.agent = launch(t, "", run.Args...)
 	w.agent.name = "agent"
-	return w
 }
 
 func (w *nfsWorld) asAgent(words ...string) *exec.Cmd {
@@ -244,10 +250,24 @@ func (u nfsUser) meetsQuota() {
 	innocent.open()
 	innocent.wantAnswer("whole\n")
 	waiting.wantAnswer("whole\n")
+	if j := u.job(innocent.Ref); !strings.Contains(fmt.Sprint(j), "the file server refused a write") {
+		u.Errorf("the job has no note, although it could have removed a refused file: %+v", j)
+	}
 	for j, file := range map[gatedJob]string{victim: "answer", long: "step"} {
 		if got := u.wait(j.Ref, uws.Error).Error.Message; !strings.HasSuffix(got, file+"': Disk quota exceeded") {
 			u.Errorf("the message is %q, want the file %s and the quota", got, file)
 		}
+	}
+}
+
+// fillsQuota: the files of a code that has used up the quota go only after its end, so that must not wait for room.
+func (u nfsUser) fillsQuota() {
+	j := u.start("gate; head -c 20000000 /dev/zero >answer")[0]
+	defer u.fs.SetQuota(0)
+	u.fs.SetQuota(5000)
+	j.open()
+	if got := u.wait(j.Ref, uws.Error).Error.Message; !strings.Contains(got, "Disk quota exceeded") {
+		u.Errorf("the message is %q, want the quota", got)
 	}
 }
 
@@ -278,6 +298,12 @@ func (u nfsUser) meetsHang() {
 		u.Errorf("the agent's log does not say %q", problem)
 	}
 
+	if err := u.site.agent.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		u.Fatal(err)
+	}
+	u.site.agent.wait()
+	u.site.runAgent(u.site.owner)
+
 	u.fs.Answer()
 	j.wantAnswer("whole\n")
 	later.wantAnswer("later\n")
@@ -285,6 +311,7 @@ func (u nfsUser) meetsHang() {
 
 // asksDoctor: the doctor names a folder of the agent's own that is on NFS, and checks the clock of the file server.
 func (u nfsUser) asksDoctor() {
+	needSoak(u.T)
 	text, err := os.ReadFile(filepath.Join(u.site.agentDir(), "agent.toml"))
 	if err != nil {
 		u.Fatal(err)
