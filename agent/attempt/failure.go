@@ -65,7 +65,10 @@ func (a *Attempt) checkResult(ctx context.Context) (err error) {
 	if end == nil {
 		return failf(definition.ClassSiteTransient, "the site has no information on how the job ended")
 	}
-	defer func() { a.judgeNode(*end, err) }()
+	defer func() {
+		err = a.excuseLane(*end, err)
+		a.judgeNode(*end, err)
+	}()
 
 	bundle, err := a.loadDefinition(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
 package attempt
 
 import (
+	"errors"
 	"io"
 	"maps"
 	"path/filepath"
@@ -51,7 +52,19 @@ func (a *Attempt) checkLane(b *definition.Bundle) error {
 	}
 	a.rt.Definitions.signs.add(b, "srun")
 	return failf(definition.ClassPreempted, "the site stopped the job, because it shared a batch job with others, and "+
-		"its srun would have got their cores or GPUs; another attempt gets a batch job of its own")
+		"its srun would have got their cores, memory or GPUs; another attempt gets a batch job of its own")
+}
+
+// excuseLane replaces a failure that a neighbour may have caused: the memory that the lanes share has run out, and the
+// code was not seen above its own. It is repeated like in checkLane, and the attempt without neighbours decides.
+func (a *Attempt) excuseLane(end batch.Record, result error) error {
+	failure, failed := errors.AsType[*Failure](result)
+	if !failed || end.Cause != batch.Exited && end.Cause != batch.Unknown || a.lease.Epoch > 1 ||
+		failure.Class == definition.ClassPreempted || !batch.ReadSamples(a.dir.meta()).NodeRanOut {
+		return result
+	}
+	return failf(definition.ClassPreempted, "the job shared a batch job with others, and failed after a process of it "+
+		"or of another job was killed for memory; another attempt gets a batch job of its own")
 }
 
 // signInRequest searches what the code gets in addition to its own files.

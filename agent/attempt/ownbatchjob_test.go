@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"consort/agent/batch"
 	"consort/shared/definition"
 )
 
@@ -29,5 +30,27 @@ func TestOutgrownLane(t *testing.T) {
 	a.lease.Epoch = 2
 	if err := a.checkLane(b); err != nil {
 		t.Errorf("an attempt that had no lane: %v, want no further repetition", err)
+	}
+}
+
+// TestKillBesideLane: only a code that was seen above its memory is blamed when the memory of all lanes runs out.
+func TestKillBesideLane(t *testing.T) {
+	a := &Attempt{dir: folder(t.TempDir())}
+	a.lease.Epoch = 1
+	failed := failf(definition.ClassDefinition, "failed")
+	if err := a.excuseLane(batch.Record{Cause: batch.Exited}, failed); !errors.Is(err, failed) {
+		t.Errorf("without a kill: %v, want the failure of the code", err)
+	}
+	err := errors.Join(os.Mkdir(a.dir.meta(), 0o700), os.WriteFile(a.dir.metaFile("node-memory"), nil, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cause, want := range map[batch.Cause]definition.Class{
+		batch.Exited: definition.ClassPreempted, batch.Unknown: definition.ClassPreempted,
+		batch.OutOfMemory: failed.Class, batch.Cancelled: failed.Class,
+	} {
+		if got, ok := errors.AsType[*Failure](a.excuseLane(batch.Record{Cause: cause}, failed)); !ok || got.Class != want {
+			t.Errorf("%s: got %+v, want the class %s", cause, got, want)
+		}
 	}
 }

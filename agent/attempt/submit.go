@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"consort/agent/batch"
@@ -196,5 +197,6 @@ func (a *Attempt) batchSpec() batch.Spec {
 		Resources: a.lease.Resources, RunLimit: max(0, a.runLimit()), Placement: a.data.Placement,
 		CacheDir: a.data.CacheDir, CutNetwork: a.data.CutNetwork, HasCheckpoint: a.data.Part.Limit > 0,
 		OwnBatchJob: a.data.OwnBatchJob, Notice: a.data.Part.Notice,
+		NoLane: !slices.Contains(a.lease.RetryClasses, definition.ClassPreempted), // see checkLane
 	}
 }

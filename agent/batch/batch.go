@@ -66,6 +66,8 @@ type Spec struct {
 	// OwnBatchJob forbids packing, and an array of an IDSharer. The code takes its batch job for its own, as an MPI
 	// launcher does, or a script that names its scratch folder after the id.
 	OwnBatchJob bool `json:",omitempty"`
+	// NoLane forbids running side by side with others in a runner. The job would not be repeated if that went wrong.
+	NoLane bool `json:",omitempty"`
 
 	Resources siteapi.Resources // to reserve
 	RunLimit  time.Duration     // how long the code may run; 0: no limit

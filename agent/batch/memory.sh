@@ -27,11 +27,15 @@ step_was_killed() {
 		tail -c 1048576 "$stderr" | "$grep" -qE "Detected [0-9]+ oom.kill event.* in (StepId=|step )$SLURM_JOB_ID\\."
 } 2>/dev/null
 
-# killed_for_memory: runs after the end of the code. The file memory is from watch_code or from a task.
+# killed_for_memory: runs after the end of the code. The file memory is from watch_code or from a task. In a lane
+# without a limit of its own, a neighbour can have caused any kill, also one in a step; see judgeKill.
 killed_for_memory() {
-	[ ! -e "$dir/memory" ] && ! step_was_killed || return 0
-	has_new_kills || return 1
-	[ "${CONSORT_LANE:-}" = shared ] && [ "$status" != 137 ] || return 0
+	is_hit=yes
+	if [ ! -e "$dir/memory" ] && ! step_was_killed; then
+		has_new_kills || return 1
+		[ "$status" = 137 ] || is_hit=
+	fi
+	[ "${CONSORT_LANE:-}" = shared ] || return 0
 	command : >"$dir/node-memory"
-	return 1
+	[ -n "$is_hit" ]
 }

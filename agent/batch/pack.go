@@ -100,7 +100,7 @@ func (t *Tracker) planPack(spec Spec) *packPlan {
 	}
 
 	prefix := oneLanePrefix
-	if t.cfg.WholeNodes || part.WholeNodes || slices.Contains(spec.Placement.Options, "--exclusive") {
+	if !spec.NoLane && (t.cfg.WholeNodes || part.WholeNodes || slices.Contains(spec.Placement.Options, "--exclusive")) {
 		p.lanes = part.lanes(spec.Resources)
 	}
 	if p.lanes > 1 {

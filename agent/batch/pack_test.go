@@ -39,6 +39,7 @@ func TestPlanPack(t *testing.T) {
 		"checkpoints":     {Partition{}, Spec{HasCheckpoint: true}, 0, 0},
 		"cores":           {node, Spec{Resources: siteapi.Resources{Cores: 5}}, 6, 0},
 		"memory":          {node, Spec{Resources: siteapi.Resources{Cores: 1, MemoryBytes: 20 << 30}}, 3, 0},
+		"no lane":         {node, Spec{NoLane: true}, 1, 0},
 		"GPUs":            {node, Spec{Resources: siteapi.Resources{Cores: 1, GPUs: 2}}, 2, 0},
 	} {
 		var lanes int

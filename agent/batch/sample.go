@@ -70,8 +70,8 @@ func ReadSamples(dir string) Samples {
 	return s
 }
 
-// HasOutgrownLane reports whether the code of an attempt was ended because Slurm could not give a step of its srun the
-// cores or GPUs of its lane. Whatever its status is, it must run again, in a batch job of its own.
+// HasOutgrownLane reports whether the code of an attempt was ended because a step of its srun could not be kept in
+// its lane. Whatever its status is, it must run again, in a batch job of its own.
 func HasOutgrownLane(dir string) bool {
 	_, err := os.Lstat(filepath.Join(dir, outsideLaneFile))
 	return err == nil
@@ -93,6 +93,6 @@ func (s Samples) judgeKill(r *Record, memory int64) {
 	case memory > 0 && r.NodeMemoryBytes > memory:
 		r.Cause, r.ExitCode, r.Signal = OutOfMemory, 0, 0
 	case r.Cause == OutOfMemory:
-		r.Cause, r.Reason = Unknown, "it was idle after its node had run out of memory, and may have lost a process"
+		r.Cause, r.Reason = Unknown, "it was killed or became idle when memory that it shared with other jobs ran out"
 	}
 }

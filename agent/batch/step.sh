@@ -51,12 +51,25 @@ choose_gpus() {
 	}'
 }
 
+# is_only_step: whether no task of another step runs in the lane. Each task leaves a file before it looks for those of
+# others, so two steps that start together cannot both pass.
+is_only_step() {
+	[ ! -e "$dir/outside-lane" ] && true >"$dir/lane-task.$SLURM_TASK_PID.$SLURM_STEP_ID" || return 1
+	for task in "$dir"/lane-task.*; do
+		process=${task##*/lane-task.}
+		[ "${process#*.}" != "$SLURM_STEP_ID" ] || continue
+		[ ! -e "/proc/${process%.*}" ] || return 1
+		rm -f "$task"
+	done
+}
+
 # enter_lane JOB KEY CPUS IDS DEVICES: is the prolog. With options such as --exact or --gpus, Slurm may give the step
-# cores or GPUs of another lane. Then the task does not start, and the code is ended, to run in a batch job of its own.
+# cores or GPUs of another lane. A second step would double the lane's memory, and only Slurm knows whether it should
+# wait for the first. Then the task does not start, and the code is ended, to run in a batch job of its own.
 enter_lane() {
 	key=$2 dir=$SLURM_CONSORT_DIR
 	if [ "$1" = "$SLURM_JOB_ID" ]; then # the code may have started another batch job
-		if ! { pin_task "$3" && choose_gpus "$4" "$5"; }; then
+		if ! { is_only_step && pin_task "$3" && choose_gpus "$4" "$5"; }; then
 			true >"$dir/outside-lane"
 			signal_code TERM
 			exit 1

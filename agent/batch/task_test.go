@@ -86,8 +86,9 @@ func TestSharedControlGroup(t *testing.T) {
 		want    Cause
 		isNoted bool
 	}{
-		{kill + "exit 137", OutOfMemory, false},
+		{kill + "exit 137", OutOfMemory, true},
 		{kill + computes + "exec sleep 3000", OutOfMemory, true},
+		{"echo 'Detected 1 oom_kill event in StepId=17.0' >&2; exit 1", OutOfMemory, true},
 		{kill + "exit 0", Exited, true},
 		{kill + "exit 1", Exited, true},
 		{"exit 137", Exited, false},

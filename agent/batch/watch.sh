@@ -75,7 +75,6 @@ watch_code() {
 		[ "$steps" = 0 ] || ! { has_kills_in_step || step_was_killed; } || break
 	done
 
-	[ -z "$killed_at" ] || true >"$dir/node-memory"
 	true >"$dir/memory"
 	signal_group TERM
 	pause_watch @GRACE@

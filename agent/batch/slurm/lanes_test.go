@@ -132,7 +132,7 @@ func TestLanes(t *testing.T) {
 			}
 			start(1, true, map[string]func(*laneSite){
 				"Confined": confinedSteps, "Memory": stepOverMemory, "Abort": abortedStep, "RunLimit": stepOverLimit,
-				"ChosenCores": chosenBySlurm("--exact"), "ChosenGPUs": chosenBySlurm("--gpus=1"),
+				"ChosenCores": chosenBySlurm("--exact"), "ChosenGPUs": chosenBySlurm("--gpus=1"), "TwoSteps": twoSteps,
 			})
 			start(2, false, map[string]func(*laneSite){"Threads": stepsWithThreads, "OneLane": stepsInOneLane})
 		})
@@ -145,8 +145,7 @@ func (s *laneSite) compareSteps(meet string, launchers ...string) (shares [2][]s
 	for i, launcher := range launchers {
 		script += fmt.Sprintf("; %s ./task '%s %d; show'", launcher, meet, i)
 	}
-	script += fmt.Sprintf("; for i in a b; do srun ./task '%s both; show' & done; wait", meet)
-	launchers = slices.Concat([]string{"the script"}, launchers, []string{"srun &", "srun &"})
+	launchers = slices.Concat([]string{"the script"}, launchers)
 
 	jobs, _ := s.run(script, script)
 	for i, j := range jobs {
@@ -215,6 +214,36 @@ func chosenBySlurm(option string) func(*laneSite) {
 	}
 }
 
+// twoSteps: together, they would have twice the memory of their lane.
+func twoSteps(s *laneSite) {
+	jobs, specs := s.run("srun ./task ': >first; exec sleep 600' & until [ -e first ]; do sleep 0.1; done; "+
+		"srun ./task ': >second'; kill $!", "srun true; srun true")
+	jobs[0].WaitState(batch.Ended)
+	if _, err := os.Stat(filepath.Join(specs[0].WorkDir, "second")); err == nil || !batch.HasOutgrownLane(specs[0].Dir) {
+		s.Error("a second step has run beside the first one, want the end of the attempt")
+	}
+	s.wantSuccess(jobs[1], jobs[0])
+}
+
+// waitForKill waits for the end of a code that uses all memory. In a shared lane, the samples decide about the cause.
+func waitForKill(t *testing.T, j batchtest.Tracked, spec batch.Spec) {
+	t.Helper()
+	j.WaitState(batch.Ended)
+	if s := batch.ReadSamples(spec.Dir); s.NodeRanOut && max(s.TotalBytes, s.LargestBytes) <= spec.Resources.MemoryBytes {
+		j.WaitEnd(batch.Unknown)
+	} else {
+		j.WaitEnd(batch.OutOfMemory)
+	}
+}
+
+// killInLane returns the cause of a code whose step is killed at its limit. Only root can give a lane its own limit.
+func killInLane() batch.Cause {
+	if os.Getuid() == 0 {
+		return batch.OutOfMemory
+	}
+	return batch.Unknown
+}
+
 // besideStep runs a script, which ends for a cause, while the other lane is in a step. The script must call meet start.
 // An end must leave no step behind, and must not harm the neighbour.
 func (s *laneSite) besideStep(script string, want batch.Cause, end func(batchtest.Tracked)) (first batch.Spec) {
@@ -236,7 +265,7 @@ func (s *laneSite) besideStep(script string, want batch.Cause, end func(batchtes
 
 // stepOverMemory: the step needs more than its lane has, and less than both lanes have.
 func stepOverMemory(s *laneSite) {
-	s.besideStep("meet start; srun ./task 'head -c 170m /dev/zero | tail -c 170m >/dev/null'", batch.OutOfMemory,
+	s.besideStep("meet start; srun ./task 'head -c 170m /dev/zero | tail -c 170m >/dev/null'", killInLane(),
 		func(batchtest.Tracked) {})
 }
 
@@ -298,8 +327,8 @@ func killsInCgroups2(t *testing.T, site *sitetest.Site) {
 		})
 	})
 	run("Node", func(s *laneSite) {
-		jobs, _ := s.run("meet start; "+usesMuch, "meet start; "+runsLong)
-		jobs[0].WaitEnd(batch.OutOfMemory)
+		jobs, specs := s.run("meet start; "+usesMuch, "meet start; "+runsLong)
+		waitForKill(s.T, jobs[0], specs[0])
 		site.For(s).Run("scancel", jobs[1].Ref().ID)
 		jobs[1].WaitEnd(batch.Cancelled)
 	})

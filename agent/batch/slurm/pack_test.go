@@ -171,7 +171,12 @@ func wholeNode(t *testing.T, s packSite) {
 
 	jobs[1].Cancel()
 	for i, want := range []batch.Cause{batch.Cancelled, batch.OutOfMemory, batch.Unknown, batch.Exited} {
-		if jobs[i+1].WaitEnd(want); jobs[i+1].Ref().ID != jobs[0].Ref().ID {
+		if want == batch.OutOfMemory {
+			waitForKill(t, jobs[i+1], specs[i+1])
+		} else {
+			jobs[i+1].WaitEnd(want)
+		}
+		if jobs[i+1].Ref().ID != jobs[0].Ref().ID {
 			t.Errorf("job %d ran in %s, want %s", i+1, jobs[i+1].Ref().ID, jobs[0].Ref().ID)
 		}
 	}
