@@ -84,7 +84,9 @@ func (a *Attempt) awaitEnd(ctx context.Context) error {
 		case <-a.watched:
 			logs.start()
 		case <-downtimeCheck:
-			a.noteSignals() // a code that waits for a child in vain does not end
+			if a.stage() == journal.Running { // before, NFS would remember that the files are missing
+				a.noteSignals() // a code that waits for a child in vain does not end
+			}
 			if a.stopBeforeDowntime() {
 				downtimeCheck = nil
 			}

@@ -47,7 +47,8 @@ func (r *reporter) stop() {
 
 // report sends a report soon, if it differs from the one before.
 func (r *reporter) report(state string, facts siteapi.Facts) {
-	if state == r.lastGiven.State && facts.Reason == r.lastGiven.Facts.Reason {
+	if state == r.lastGiven.State && facts.Reason == r.lastGiven.Facts.Reason &&
+		len(facts.Notes) == len(r.lastGiven.Facts.Notes) {
 		return
 	}
 	r.lastGiven = siteapi.Report{State: state, Facts: facts}

@@ -371,6 +371,14 @@ func TestCheckpointAtPreemption(t *testing.T) {
 			}
 			return nil
 		})
+		if want == "by a preemption" {
+			eventually(t, "the job has the note while it runs", func() error {
+				if shown := w.consort("job", "get", job.ID); !strings.Contains(shown, "started with TERM ignored") {
+					return fmt.Errorf("it shows %s", shown)
+				}
+				return nil
+			})
+		}
 		cluster.Run("sbatch", "-p", "strong", "-c", "4", "--mem=100", "-o", "/dev/null", "--wrap", "true")
 		w.wantTrace(job, "1\n2\n")
 		w.wantIn(w.job(job).Attempts[0].Stopped, want)
