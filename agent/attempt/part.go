@@ -61,6 +61,11 @@ func (a *Attempt) downtime() time.Time {
 // step returns how often agent and wrapper look whether the code must stop.
 func (p part) step() time.Duration { return min(max(p.Notice/10, time.Second), 10*time.Second) }
 
+// isEarly reports whether a code has used less than a minute, and less than a tenth of the time that it had.
+func (p part) isEarly(end batch.Record) bool {
+	return !end.Start.IsZero() && !end.End.IsZero() && end.End.Sub(end.Start) < min(time.Minute, p.Limit/10)
+}
+
 // notice returns how the wrapper asks the code to save its state.
 func (a *Attempt) notice(d *definition.Definition) batch.Notice {
 	if d.Checkpoint == nil {
@@ -133,6 +138,9 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 	}
 
 	stopped := "stopped " + a.whyStopped(end, notice)
+	if notice == noticeOfCode && end.Cause == batch.Exited && a.data.Part.isEarly(end) {
+		stopped = siteapi.EarlyStop
+	}
 	exit, problem := a.endAfterNotice(end, d, notice)
 	switch {
 	case problem != "" && (end.Cause == batch.NodeFailed || end.Cause == batch.Unknown):

@@ -7,7 +7,11 @@ read_clock
 
 part_start=$(date +%s) part_limit=@LIMIT@ downtime=@DOWNTIME@ latest=@LATEST@ # in seconds
 part_end=$((part_start + part_limit))
-[ "$downtime" -le "$part_start" ] || [ "$part_end" -le "$latest" ] || part_end=$latest
+if [ "$downtime" -gt "$part_start" ] && [ "$part_end" -gt "$latest" ]; then
+	part_end=$latest
+elif [ -z "$notice_at" ]; then
+	part_end=9999999999 # no part can follow, so saving is of no use
+fi
 set -- "$@" CONSORT_PART_END="$part_end"
 
 # give_notice WHY: asks the code once to save its state. The file is first, because the code may end at once.

@@ -84,19 +84,30 @@ func TestSignalAtRunLimit(t *testing.T) {
 func TestPartEnd(t *testing.T) {
 	t.Parallel()
 	now := time.Now().Truncate(time.Second)
-	for _, c := range []struct{ downtime, want time.Duration }{
-		{-time.Minute, time.Hour}, {30 * time.Minute, 25 * time.Minute}, {2 * time.Hour, time.Hour},
+	for _, c := range []struct {
+		downtime, want time.Duration // 0: never
+		isLast         bool
+	}{
+		{-time.Minute, time.Hour, false}, {30 * time.Minute, 25 * time.Minute, false}, {2 * time.Hour, time.Hour, false},
+		{30 * time.Minute, 25 * time.Minute, true}, {2 * time.Hour, 0, true},
 	} {
 		a := newAttempt(t, []string{"/bin/sh"}, "sh", "-c", "echo $CONSORT_PART_END >end")
 		start := now.Add(c.downtime)
 		a.Notice = Notice{Signal: "TERM", Limit: time.Hour, Downtime: start, Latest: start.Add(-5 * time.Minute)}
+		if !c.isLast {
+			a.Notice.After = 55 * time.Minute
+		}
 		if err := RequestNotice(a.dir, ""); err != nil {
 			t.Fatal(err)
 		}
 		a.run(t)
 		text, _ := os.ReadFile(filepath.Join(a.WorkDir, "end"))
 		end, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-		if err != nil || end < now.Add(c.want).Unix() || end > time.Now().Add(c.want).Unix() {
+		if c.want == 0 {
+			if end != 9999999999 {
+				t.Errorf("the last part ends at %q, want 9999999999", text)
+			}
+		} else if err != nil || end < now.Add(c.want).Unix() || end > time.Now().Add(c.want).Unix() {
 			t.Errorf("with a downtime in %v, the part ends at %q, want %v after %d", c.downtime, text, c.want, now.Unix())
 		}
 	}

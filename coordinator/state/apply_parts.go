@@ -2,12 +2,14 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"consort/coordinator/command"
 	"consort/shared/config"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 
@@ -16,6 +18,9 @@ import (
 
 // maxFruitlessParts is after how many parts in a row without a new checkpoint a job is held.
 const maxFruitlessParts = 3
+
+// maxEarlyStops is after how many parts in a row that the code has ended soon after their start a job is held.
+const maxEarlyStops = 5
 
 // RunLimitLeft returns the seconds of a job's run limit that its stopped parts have left: at least 1. 0: no limit.
 func (j *Job) RunLimitLeft() int64 {
@@ -73,6 +78,10 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 	case j.FruitlessParts >= maxFruitlessParts:
 		holdJob(j, fmt.Sprintf("%d parts in a row left no new checkpoint; the last one was %s", j.FruitlessParts, a.Message))
 		j.Failure = &Failure{Class: string(definition.ClassStopped), Message: j.Reason}
+	case t.stopsEarlyTooOften(a):
+		holdJob(j, fmt.Sprintf("the code has ended %d parts in a row by itself, each within a minute of its start; "+
+			"its author should check how it uses CONSORT_PART_END", maxEarlyStops))
+		j.Failure = &Failure{Class: string(definition.ClassStopped), Message: j.Reason}
 	default:
 		if phase(j) != uws.Queued {
 			setPhase(j, uws.Queued)
@@ -80,6 +89,24 @@ func (t *tx) stopPart(j *Job, a *Attempt, saved *command.Checkpoint) {
 		}
 		j.Reason = command.Clip(fmt.Sprintf("part %d was %s", a.Part, a.Message), maxReason)
 	}
+}
+
+// stopsEarlyTooOften reports whether an attempt completes maxEarlyStops early stops in a row. After the job was held
+// for that, the count begins again.
+func (t *tx) stopsEarlyTooOften(a *Attempt) bool {
+	if levelOf(t.batch.meta) < command.LevelThirdRelease {
+		return false
+	}
+	count := 0
+	for strings.HasPrefix(a.Message, siteapi.EarlyStop) {
+		count++
+		before := new(Attempt)
+		if !t.get(keyAttempt(a.Job, a.Epoch-1), before) {
+			break
+		}
+		a = before
+	}
+	return count > 0 && count%maxEarlyStops == 0
 }
 
 // countPartLogs adds the logs of an attempt that has ended to the bytes of a job that runs in parts. An attempt that may

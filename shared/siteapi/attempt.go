@@ -231,6 +231,9 @@ type FailRequest struct {
 // coordinators recognise such a kill by it.
 const MemoryFailure = "the job needed more memory than"
 
+// EarlyStop begins the Message of a part that its code has ended so soon that it cannot have advanced much.
+const EarlyStop = "stopped by the code itself, soon after its start"
+
 // CloseRequest ends a cancelled attempt. Parts and Hash are as in FailRequest.
 type CloseRequest struct {
 	Parts    int       `json:"parts,omitempty"`

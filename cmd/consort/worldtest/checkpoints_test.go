@@ -270,12 +270,13 @@ checkpoint = { files = ["trace"], signal = "USR1", notice = "2s", exit = 85 }
 [ $left -gt 3000 ] && [ $left -le 3600 ] || { echo "$left s are left, want an hour" >&2; exit 1; }
 [ $CONSORT_EPOCH -le $1 ] || exit 85
 echo $CONSORT_EPOCH >>trace
-[ $CONSORT_EPOCH = 3 ] || exit 85
+[ $CONSORT_EPOCH = 3 ] && [ $1 = 3 ] || exit 85
 `
 	files := fstest.MapFS{"clock/definition.toml": {Data: []byte(source)}, "clock/run.sh": {Data: []byte(script)}}
 	w := newPartsWorld(t, files, "clock")
 	w.addSite("long", allowFor("clock", time.Hour), nil)
 	always, once, never := w.run("clock", "saves", "3"), w.run("clock", "saves", "1"), w.run("clock", "saves", "0")
+	endless := w.run("clock", "saves", "100")
 
 	w.wantTrace(always, "1\n2\n3\n")
 	w.wantIn(w.job(always).Attempts[0].Stopped, "stopped by the code itself")
@@ -286,6 +287,18 @@ echo $CONSORT_EPOCH >>trace
 	}
 	w.wait(never, uws.Error)
 	w.wantIn(w.consort("job", "get", never.ID), "wrote none of its checkpoint files")
+
+	for _, parts := range []int{5, 10} {
+		eventually(t, "the job is held for its short parts", func() error {
+			if j := w.job(endless); len(j.Attempts) != parts || !strings.Contains(j.Reason, "5 parts in a row by itself") {
+				return fmt.Errorf("it has %d attempts, want %d; its reason is %q", len(j.Attempts), parts, j.Reason)
+			}
+			return nil
+		})
+		if w.waitForPhase(endless, uws.Held); parts == 5 {
+			w.consort("job", "run", endless.ID)
+		}
+	}
 }
 
 // TestCheckpointKeepsFiles compares what a code has left in one part with what it finds in the next.
