@@ -77,6 +77,7 @@ type Attempt struct {
 	watching bool
 	slot     slot
 	noSpace  bool // see WaitsForDisk
+	isStuck  bool // see noteStuck
 
 	waits          waits
 	awaitedServers atomic.Int32 // see WaitsForServer
@@ -210,7 +211,7 @@ func (a *Attempt) SlotUse() (occupies, done bool) {
 	case journal.Ended, journal.Uploading, journal.Sealed, journal.Committing, journal.Failed:
 		return false, false
 	}
-	return a.data.Facts.Ended.IsZero() && a.slotState() != slotReleased, false
+	return a.data.Facts.Ended.IsZero() && a.slotState() != slotReleased && !a.isStuck, false
 }
 
 // Cancel makes the attempt stop its job, because the user ended it.

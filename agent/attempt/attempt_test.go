@@ -199,6 +199,8 @@ func TestFailureOf(t *testing.T) {
 		{batch.Record{Ended: true, Cause: batch.Cancelled, Reason: "by root"}, "site-config", "by root"},
 		{batch.Record{Ended: true, Cause: batch.OutOfMemory}, "definition", "64 MiB"},
 		{batch.Record{Ended: true, Cause: batch.NodeFailed}, "site-transient", "machine"},
+		{batch.Record{Ended: true, Cause: batch.NeverStarts, Reason: "AssocMaxCpuPerJobLimit"}, "site-config",
+			"size of the job: the batch system"},
 		{batch.Record{Ended: true, Cause: batch.Preempted}, "preempted", "another one"},
 		{batch.Record{Ended: true, Cause: batch.Unknown}, "site-transient", "unknown reason"},
 		{batch.Record{Ended: true, Cause: "new"}, "site-transient", "unknown reason"},
@@ -378,6 +380,34 @@ func TestDefinitionLimits(t *testing.T) {
 		var failure *Failure
 		if err := a.checkDefinitionLimits(d); errors.As(err, &failure) == c.allowed {
 			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+// TestStuckJobHasNoSlot: a job that the batch system would never start leaves its room to others.
+func TestStuckJobHasNoSlot(t *testing.T) {
+	a, offers := newAttempt(t), 0
+	a.rt.SlotFreed = func() { offers++ }
+	reports := a.startReports(t.Context())
+	reports.sending = true // so nothing is sent
+	defer reports.stop()
+	for i, c := range []struct {
+		stage    journal.Stage
+		state    batch.State
+		occupies bool
+	}{
+		{journal.Submitted, batch.Queued, true}, {journal.Submitted, batch.Stuck, false},
+		{journal.Submitted, batch.Queued, false}, {journal.Running, batch.Running, true},
+	} {
+		a.entry.Stage = c.stage
+		if err := a.reportStatus(batch.Status{State: c.state}, reports); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := a.SlotUse(); got != c.occupies || offers != min(i, 1) {
+			t.Errorf("step %d: it occupies a slot: %v, after %d offers; want %v, %d", i, got, offers, c.occupies, min(i, 1))
+		}
+		if reason := reports.lastGiven.Facts.Reason; strings.Contains(reason, "another site") != (c.state == batch.Stuck) {
+			t.Errorf("step %d: the reason is %q; want another site named only while it is stuck", i, reason)
 		}
 	}
 }

@@ -120,6 +120,7 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 		}
 		facts = a.facts()
 	}
+	a.noteStuck(s.State)
 
 	switch {
 	case s.State == batch.Suspended:
@@ -133,7 +134,8 @@ func (a *Attempt) reportStatus(s batch.Status, reports *reporter) error {
 			facts.Reason = a.rt.Site + ": " + s.Reason
 		}
 		if s.State == batch.Stuck {
-			facts.Reason += "; it cannot start like this, and fails within minutes unless the site corrects that"
+			facts.Reason += "; it cannot start like this. Unless the site corrects that within minutes, " +
+				"it goes to another site, or fails if there is none"
 		}
 		reports.report("submitted", facts)
 	}

@@ -3,6 +3,7 @@ package attempt
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -39,10 +40,20 @@ func failf(class definition.Class, format string, args ...any) *Failure {
 	return &Failure{Class: class, Message: fmt.Sprintf(format, args...)}
 }
 
-// refusedf is failf for a job that the batch system does not run.
+// sizeLimit matches the words of batch systems for a limit on the resources or the time of one job.
+var sizeLimit = regexp.MustCompile(`(Assoc|QOS)(Max(Cpu|Node|Mem|GRES|Billing|Wall)\w*Per(Job|Node|User)|Min)|` +
+	`Partition(Time|Node)Limit|MaxMemPerLimit|Requested (node configuration is not available|time limit is invalid)|` +
+	`Memory specification can not be satisfied|More processors requested than permitted|` +
+	`Job (violates|exceeds) queue (and/or server )?resource limits|not enough resources for your request`)
+
+// refusedf is failf for a job that the batch system does not run. By the start of the message, the coordinators know a
+// refusal that is only about this job.
 func refusedf(class definition.Class, format string, args ...any) *Failure {
 	failure := failf(class, format, args...)
 	failure.Refused = true
+	if sizeLimit.MatchString(failure.Message) {
+		failure.Message = "size of the job: " + failure.Message
+	}
 	return failure
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"consort/agent/batch"
 	"consort/agent/journal"
 	"consort/shared/definition"
 )
@@ -79,4 +80,17 @@ func (a *Attempt) HoldsSlot() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return occupies && a.slotState() == slotHeld
+}
+
+// noteStuck releases the slot of a job that the batch system would never start, until it starts after all. That it
+// merely waits again is not enough: a job over a limit per user does so whenever another job runs.
+func (a *Attempt) noteStuck(state batch.State) {
+	a.mu.Lock()
+	was := a.isStuck
+	a.isStuck = a.entry.Stage == journal.Submitted && (was || state == batch.Stuck)
+	isFreed := a.isStuck && !was
+	a.mu.Unlock()
+	if isFreed {
+		a.rt.SlotFreed()
+	}
 }

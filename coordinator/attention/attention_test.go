@@ -25,6 +25,8 @@ func TestFailuresAtSite(t *testing.T) {
 		'x': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
 		'y': {State: state.AttemptFailed, Class: "site-config", Message: "input data: the policy does not allow it"},
 		'z': {State: state.AttemptFailed, Class: "transfer", Message: "input data: no such host"},
+		'b': {State: state.AttemptFailed, Class: "site-config", Message: "size of the job: it would never start"},
+		'r': {State: state.AttemptFailed, Class: "site-transient", Message: "size of the job: it was refused"},
 		'e': {State: state.AttemptFailed, Class: "site-transient", Facts: &command.Facts{ExitCode: new(int32(75))}},
 		'o': {State: state.AttemptCommitted}, // at another site
 	}
@@ -38,6 +40,7 @@ func TestFailuresAtSite(t *testing.T) {
 		{ends: "uuulll"}, {ends: "m", want: kindSiteSoftware}, {ends: "misss", want: kindSiteSoftware}, {ends: "mc"},
 		{ends: "m", later: 23 * time.Hour, want: kindSiteSoftware}, {ends: "m", later: 25 * time.Hour},
 		{ends: "xxxyyy"}, {ends: "xyz", want: kindSiteFailing}, // each letter has its own owner
+		{ends: "bbbrrr"}, {ends: "brx", want: kindSiteFailing},
 		{ends: "eeee"}, {ends: "oeee"}, {ends: "eeeo", want: kindSiteFailing},
 	} {
 		a := NewAttempts()

@@ -80,12 +80,29 @@ func IsFaultOfSite(c definition.Class) bool {
 		definition.ClassTransfer, definition.ClassLost}, c)
 }
 
-// IsAboutInput reports whether an attempt failed because an input could not or may not be fetched. For a single owner,
-// that says nothing about the site.
-func (a *Attempt) IsAboutInput() bool {
+// Agents begin the messages of some failures with these words.
+const (
+	aboutInput = "input "
+	aboutSize  = "size of the job: "
+)
+
+// IsAboutJob reports whether an attempt failed because an input could not or may not be fetched, or because the job is
+// over a limit of the site. For a single owner, that says nothing about the site.
+func (a *Attempt) IsAboutJob() bool {
 	class := definition.Class(a.Class)
-	return (class == definition.ClassTransfer || class == definition.ClassSiteConfig) &&
-		strings.HasPrefix(a.Message, "input ")
+	return IsOverLimit(class, a.Message) || class == definition.ClassTransfer && strings.HasPrefix(a.Message, aboutInput)
+}
+
+// IsOverLimit reports whether a failure is a site's refusal of a job's size or input, which it would repeat.
+func IsOverLimit(class definition.Class, message string) bool {
+	isInput := strings.HasPrefix(message, aboutInput)
+	switch class {
+	case definition.ClassSiteConfig:
+		return isInput || strings.HasPrefix(message, aboutSize)
+	case definition.ClassSiteTransient:
+		return isInput && strings.Contains(message, "too large for this site") || strings.HasPrefix(message, aboutSize)
+	}
+	return false
 }
 
 // MayTryElsewhere reports whether a job that a site cannot take may go to another one without a retry. Each site has

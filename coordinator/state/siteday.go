@@ -25,7 +25,7 @@ func (t *tx) noteAtSite(j *Job, a *Attempt) {
 	t.get(keySiteDay(a.Site), day)
 	day.moveTo(t.now)
 	day.Ended[hoursOfDay-1]++
-	if IsFaultOfSite(class) && (!a.IsAboutInput() || levelOf(t.batch.meta) < command.LevelThirdRelease) {
+	if IsFaultOfSite(class) && (!a.IsAboutJob() || levelOf(t.batch.meta) < command.LevelThirdRelease) {
 		day.Failed[hoursOfDay-1]++
 	}
 	if a.RunningUs > 0 {
