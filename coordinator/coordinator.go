@@ -338,7 +338,9 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		MostMemory: func(needs *shape.Needs, wanted int64, features []string) int64 {
 			return s.scheduler.MostMemory(needs, wanted, features) // the scheduler is built later
 		},
-		HasOtherSite: func(needs *shape.Needs, site string) bool { return s.scheduler.HasOtherSite(needs, site) },
+		HasOtherSite: func(needs *shape.Needs, site string, mayWait bool) bool {
+			return s.scheduler.HasOtherSite(needs, site, mayWait)
+		},
 	})
 	leases.attempts = s.attempts
 	return nil

@@ -93,8 +93,9 @@ type Config struct {
 	SFTP func() []siteapi.SFTP
 	// MostMemory is shape.Needs.MostMemory for the sites that are online, with the coordinators' rules.
 	MostMemory func(needs *shape.Needs, wanted int64, features []string) int64
-	// HasOtherSite reports whether a job that has failed at a site would go to another one now.
-	HasOtherSite func(needs *shape.Needs, site string) bool
+	// HasOtherSite reports whether a job that has failed at a site would go to another one: now, or if it may
+	// wait, after a pause of that site.
+	HasOtherSite func(needs *shape.Needs, site string, mayWait bool) bool
 	// LogKey makes the proofs that an attempt sent a log or an output; 32 bytes, the same on all nodes of a cluster.
 	LogKey []byte
 

@@ -20,8 +20,8 @@ func couldNotTake(r *siteapi.FailRequest) bool {
 	return isOfSite && (r.Refused || !r.Facts.Accepted.IsZero() && r.Facts.Staged.IsZero())
 }
 
-// triesElsewhere reports whether a failed job goes to another site, whatever its policy for retries is. That needs an
-// online site which accepts the job and has not failed it, so the job neither waits for ever nor goes round.
+// triesElsewhere reports whether a failed job goes to another site, whatever its policy for retries is. That needs a
+// site which accepts the job and has not failed it, so the job does not go round.
 func (s *Service) triesElsewhere(ctx context.Context, a Attempt, r *siteapi.FailRequest) (bool, error) {
 	if !couldNotTake(r) || s.cfg.State.Level() < command.LevelThirdRelease {
 		return false, nil
@@ -44,5 +44,5 @@ func (s *Service) triesElsewhere(ctx context.Context, a Attempt, r *siteapi.Fail
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites accept
 		return false, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
 	}
-	return s.cfg.HasOtherSite(shape.From(j, spec).AddDefinition(d), a.Site), nil
+	return s.cfg.HasOtherSite(shape.From(j, spec).AddDefinition(d), a.Site, state.IsOverLimit(r.Class, r.Message)), nil
 }

@@ -11,6 +11,7 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/jobs"
 	"consort/coordinator/shape"
+	"consort/coordinator/state"
 	"consort/shared/config"
 	"consort/shared/siteapi"
 )
@@ -60,9 +61,22 @@ func (s *Scheduler) MostMemory(needs *shape.Needs, wanted int64, features []stri
 	return s.withCredentials(needs).MostMemory(s.OnlineSites(), wanted, features)
 }
 
-// HasOtherSite reports whether a job that has failed at a site would go to another one now.
-func (s *Scheduler) HasOtherSite(needs *shape.Needs, failed string) bool {
+// HasOtherSite reports whether a job that has failed at a site would go to another one: now, or if it may wait,
+// after a pause of that site.
+func (s *Scheduler) HasOtherSite(needs *shape.Needs, failed string, mayWait bool) bool {
 	sites := s.OnlineSites()
+	if mayWait {
+		err := s.cfg.State.View(func(v *state.View) error {
+			all, err := s.resumedSites(v)
+			if err == nil {
+				sites = all.known
+			}
+			return err
+		})
+		if err != nil {
+			s.cfg.Logger.Error("read the sites", "error", err)
+		}
+	}
 	for i, refusal := range s.withCredentials(needs).Refusals(sites) {
 		if site := &sites[i]; refusal == nil && site.Name != failed && !isDoubted(needs, site) {
 			return true

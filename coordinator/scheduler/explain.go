@@ -68,6 +68,9 @@ func (s *Scheduler) explainWait(j *state.Job) string {
 	if why := s.explainStays(j.Id, needs); why != "" {
 		return why
 	}
+	if why := s.explainRefused(j.Id, needs); why != "" {
+		return why
+	}
 	refusals, possible := s.refusals(needs)
 	switch {
 	case possible && needs.HasURLs() && now.Sub(time.UnixMicro(j.PlaceUs)) < queue.PreferData:

@@ -106,6 +106,7 @@ func (s *Scheduler) eachQueued(visit func(*state.ActiveJob)) {
 // update brings the queue up to date with the state of some jobs. It returns those that wait for a site. The caller
 // holds mu.
 func (s *Scheduler) update(jobs map[string]struct{}) (waiting []string) {
+	s.refused.sites = nil
 	err := s.cfg.State.View(func(v *state.View) error {
 		for id := range jobs {
 			waits, err := s.updateJob(v, id)
@@ -130,6 +131,7 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 	}
 	now, j := s.cfg.Now(), s.cfg.State.Active(id)
 	delete(s.staying.all, id)
+	delete(s.refused.all, id)
 	if j != nil && j.AttemptOpen {
 		s.queue.Remove(id)
 		return false, s.updateRun(v, j)
@@ -152,6 +154,9 @@ func (s *Scheduler) updateJob(v *state.View, id string) (waits bool, err error) 
 	}
 	s.checkCode(v, needs.Code())
 	needs = s.queuedNeeds(needs).AddDefinition(s.definitions[needs.Code()])
+	if err := s.avoidRefusers(v, id, needs); err != nil {
+		s.cfg.Logger.Error("find the sites that have refused a job", "job", id, "error", err)
+	}
 	if !s.setHome(j, needs, where) {
 		s.queue.Remove(id)
 		return false, nil

@@ -116,6 +116,7 @@ func (s *Scheduler) review(changed bool) (more bool, wait time.Duration) {
 	}
 	more = s.reviewOwners() || more
 	more = s.reviewCredentials() || more
+	more = s.reviewRefused() || more
 	s.queue.Regroup()
 	s.queue.KeepRoom(s.cfg.Now())
 	return more, 0

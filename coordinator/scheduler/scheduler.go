@@ -84,6 +84,7 @@ type Scheduler struct {
 	granted map[string]struct{}   // jobs whose leases are being written to the log
 
 	staying stayingJobs
+	refused refusedJobs
 
 	stopped map[string]bool // owners whose jobs were left out of the queue; false: only some of them
 	rights  uint64          // version of the accounts at the last reviewOwners
@@ -116,6 +117,7 @@ func (s *Scheduler) reset() {
 	s.definitions = map[shape.Code]*definition.Definition{}
 	s.stopped, s.credentials = map[string]bool{}, map[string][]*command.Credential{}
 	s.staying = stayingJobs{all: map[string]struct{}{}, undecided: map[string]stayingJob{}}
+	s.refused = refusedJobs{all: map[string]struct{}{}}
 }
 
 // Run gives queued jobs to sites until ctx ends. It works after every event, and at least once a minute.
