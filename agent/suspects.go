@@ -46,6 +46,7 @@ func (a *Agent) watchSuspects(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
+		case <-a.rt.Suspects.Urgent():
 		}
 		a.reviewSuspects()
 		now, err := a.rt.Suspects.Save()

@@ -22,6 +22,8 @@ const (
 	keptEnds = 500
 	// justBefore is how long before the failures a success on the same node still speaks for that node.
 	justBefore = 30 * time.Second
+	// sameStart is how far apart the starts of jobs may be that were submitted together.
+	sameStart = 2 * time.Second
 )
 
 // machine returns what all names of a node have in common. A batch system may add the domain to the host name.
@@ -42,6 +44,8 @@ type run struct {
 	excused    bool // it has failed, but not because of its node
 }
 
+func (r run) hasSucceeded() bool { return !r.failed && !r.end.IsZero() }
+
 // history has the last ends of equal jobs, the oldest first.
 type history struct {
 	ends    []run
@@ -59,6 +63,20 @@ func (h *history) failures() (n int) {
 		if r.failed && !r.excused {
 			n++
 		}
+	}
+	return n
+}
+
+// failuresInRow returns how many of the last ends on a machine are failures that count.
+func (h *history) failuresInRow(machine string) (n int) {
+	for _, r := range slices.Backward(h.ends) {
+		if r.machine != machine {
+			continue
+		}
+		if !r.failed || r.excused {
+			break
+		}
+		n++
 	}
 	return n
 }
@@ -103,7 +121,7 @@ func newStreak(runs []run) *streak {
 	}
 	var lastStart, lastEnd time.Time
 	for _, r := range runs {
-		if !r.failed && !r.end.IsZero() {
+		if r.hasSucceeded() {
 			lastStart, lastEnd = later(lastStart, r.start), later(lastEnd, r.end)
 		}
 	}
@@ -155,17 +173,52 @@ func (e evidence) failsAll(machine string) bool {
 	return s != nil && len(s.failures) >= minFailures
 }
 
+// failsAlone reports whether a node fails all jobs, while hardly any have failed on other nodes lately. These may just
+// have had none: a node that fails jobs at once is always free.
+func (e evidence) failsAlone(machine string) bool {
+	if !e.failsAll(machine) {
+		return false
+	}
+	failures, elsewhere := e.streaks[machine].failures, 0
+	since := failures[len(failures)-minFailures].start.Add(-firstPeriod)
+	for _, r := range e.runs {
+		if r.failed && r.machine != machine && r.end.After(since) {
+			elsewhere++
+		}
+	}
+	return elsewhere < trialFailures
+}
+
+// didWellBeside reports whether a job has succeeded elsewhere that started along with the failures on a node, and
+// before a time. So it is likely that their values were alike.
+func (e evidence) didWellBeside(machine string, before time.Time) bool {
+	since := e.streaks[machine].since.Add(-sameStart)
+	return slices.ContainsFunc(e.runs, func(r run) bool {
+		return r.hasSucceeded() && r.machine != machine && r.start.After(since) && r.start.Before(before)
+	})
+}
+
+// successesSince counts the jobs that have started after a time and have succeeded, without some ids.
+func (e evidence) successesSince(t time.Time, without map[string]bool) (n int) {
+	for _, r := range e.runs {
+		if r.hasSucceeded() && r.start.After(t) && !without[r.ID] {
+			n++
+		}
+	}
+	return n
+}
+
 // tally counts how jobs have fared.
 type tally struct{ good, failed int }
 
 // failureRate estimates the chance that the next job fails. After few jobs it is far from 0.
 func (t tally) failureRate() float64 { return float64(t.failed+1) / float64(t.good+t.failed+2) }
 
-// accuses reports whether a node fails more jobs than chance explains, by how they fare on other nodes, and how many
-// have succeeded there meanwhile. Other nodes that fail all jobs are left out, unless they are the majority.
-func (e evidence) accuses(machine string) (isAccused bool, successes int) {
+// accuses reports whether a node fails more jobs than chance explains, by how they fare on other nodes. Other
+// nodes that fail all jobs are left out, unless they are the majority.
+func (e evidence) accuses(machine string) bool {
 	if !e.failsAll(machine) {
-		return false, 0
+		return false
 	}
 	s := e.streaks[machine]
 	var ever, meanwhile tally
@@ -185,9 +238,6 @@ func (e evidence) accuses(machine string) (isAccused bool, successes int) {
 				t.good++
 			}
 		}
-		if !r.failed && r.end.After(s.since) {
-			successes++
-		}
 	}
 	for name := range active {
 		if e.failsAll(name) {
@@ -195,7 +245,7 @@ func (e evidence) accuses(machine string) (isAccused bool, successes int) {
 		}
 	}
 	chance := math.Pow(max(ever.failureRate(), meanwhile.failureRate()), float64(len(s.failures)))
-	return 2*failing <= len(active) && meanwhile.good >= minGood && chance <= maxChance, successes
+	return 2*failing <= len(active) && meanwhile.good >= minGood && chance <= maxChance
 }
 
 // failsElsewhere reports whether most jobs have failed that started after a time on the machines that count.

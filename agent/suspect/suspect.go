@@ -4,9 +4,10 @@
 // Rows of a sweep that fail at once for their values all go to the node that has a free core, and look like a broken
 // node. So a suspicion has two steps:
 //
-//  1. The node is avoided for a short time, and only by the owner of the jobs. If these then fail on the other nodes,
-//     the suspicion is dropped.
-//  2. If they succeed there, the node is blamed: the administrator is told, and it is avoided for longer.
+//  1. A trial: the node is avoided for a short time, and only by the owner of the jobs. If these then fail on the other
+//     nodes, the suspicion is dropped.
+//  2. If jobs succeed there that have started since, the node is blamed: the administrator is told, and it is avoided
+//     for longer.
 //
 // After each time, the node gets jobs again. One success ends the suspicion.
 package suspect
@@ -29,8 +30,12 @@ const (
 	firstPeriod   = 2 * time.Minute  // for which a node is avoided; each further one is four times as long
 	blamedPeriod  = 30 * time.Minute // the least for a blamed node, and the most for which one owner decides for all
 	longestPeriod = 4 * time.Hour
+	// trialPause is the time after a period before failures without other evidence begin a trial again.
+	trialPause = 10 * time.Minute
 	// trialFailures is how many jobs must fail after a period for another one to begin.
 	trialFailures = 3
+	// maxUrgent is up to how many failures in a row each one is reviewed at once.
+	maxUrgent = 4 * minFailures
 	// forgetAfter is how long an end counts.
 	forgetAfter = 24 * time.Hour
 	// maxGroups is for how many kinds of jobs the ends are remembered.
@@ -65,12 +70,13 @@ type suspicion struct {
 	siteapi.Suspect
 	Group       group
 	Partition   string
-	Begun, Last time.Time // when it arose, and when the last job failed
+	Begun, Last time.Time // when its trial began, and when the last job failed
 	Period      time.Duration
 	Blamed      bool
 	ForAllUntil time.Time
 
-	holdsSince time.Time // since when the evidence is enough for blame
+	holdsSince time.Time       // since when the evidence is enough for blame
+	ranBefore  map[string]bool // jobs that ran at Begun; an end that is seen late makes the start look later
 }
 
 type ownerOn struct{ machine, owner string }
@@ -78,6 +84,7 @@ type ownerOn struct{ machine, owner string }
 // Watch is safe for concurrent use.
 type Watch struct {
 	logger *slog.Logger
+	urgent chan struct{}
 
 	mu         sync.Mutex
 	groups     map[group]*history
@@ -90,6 +97,7 @@ type Watch struct {
 func New(saved []byte, logger *slog.Logger) *Watch {
 	w := &Watch{
 		logger: logger, groups: map[group]*history{}, succeeded: map[ownerOn]time.Time{}, spokeUp: map[ownerOn]time.Time{},
+		urgent: make(chan struct{}, 1),
 	}
 	if len(saved) == 0 {
 		return w
@@ -130,8 +138,16 @@ func (w *Watch) Ended(j Job, failed bool) {
 	}
 	if key := (ownerOn{r.machine, j.Owner}); !failed {
 		w.succeeded[key] = later(w.succeeded[key], r.start)
+	} else if n := w.history(j.groups()[0]).failuresInRow(r.machine); minFailures <= n && n <= maxUrgent {
+		select {
+		case w.urgent <- struct{}{}:
+		default:
+		}
 	}
 }
+
+// Urgent tells when a Review should not wait, because a node may have to be avoided.
+func (w *Watch) Urgent() <-chan struct{} { return w.urgent }
 
 // history returns the history of a group. A new one may replace the one whose last end is the oldest.
 func (w *Watch) history(g group) *history {
@@ -235,31 +251,49 @@ func (w *Watch) review(g group, e evidence, now time.Time) {
 	}
 
 	for name, streak := range e.streaks {
-		isAccused, successes := e.accuses(name)
-		isAccused = isAccused && (!g.OfAll || streak.owners() >= minOwners)
+		isAccused := e.accuses(name) && (!g.OfAll || streak.owners() >= minOwners)
+		isAlone := !g.OfAll && e.failsAlone(name)
 		s, last := w.find(g, name), streak.failures[len(streak.failures)-1]
 		switch {
-		case s == nil && (!isAccused || len(w.suspicions) >= 2*siteapi.MaxSuspects):
+		case s == nil && (!isAccused && !isAlone || len(w.suspicions) >= 2*siteapi.MaxSuspects):
 			continue
 		case s == nil:
-			s = &suspicion{Group: g, Partition: last.Partition, Begun: now}
+			s = &suspicion{Group: g, Partition: last.Partition}
 			s.Node, s.Code, s.Since = last.Node, last.Code, streak.since
 			w.suspicions = append(w.suspicions, s)
-			w.avoid(s, firstPeriod, now)
+			w.beginTrial(s, e, now)
 		case (isAccused || s.Blamed) && len(streak.startedAfter(s.Until)) >= trialFailures:
 			w.avoid(s, min(4*s.Period, longestPeriod), now)
+		case isAlone && len(streak.startedAfter(s.Until.Add(trialPause))) >= minFailures:
+			w.beginTrial(s, e, now)
 		}
 		s.Failed, s.Job, s.Last = max(s.Failed, len(streak.failures)), last.ID, last.end
 
-		hasFailedTrial := s.Period > firstPeriod
-		if !isAccused || successes < minGood || streak.didWell && !hasFailedTrial {
+		hasFailedAgain := s.Period > firstPeriod
+		switch {
+		case !isAccused || e.successesSince(s.Begun, s.ranBefore) < minGood || streak.didWell && !hasFailedAgain:
 			s.holdsSince = time.Time{}
-		} else if s.holdsSince.IsZero() {
+		case !hasFailedAgain && !e.didWellBeside(name, s.Begun):
+			// The first rows of a sweep may have been wrong. The node shows that with the next ones.
+			if s.holdsSince = (time.Time{}); s.Until.After(now) {
+				s.Until = now
+			}
+		case s.holdsSince.IsZero():
 			s.holdsSince = now
-		} else if !s.Blamed && now.Sub(s.holdsSince) >= settleTime+streak.longest {
+		case !s.Blamed && now.Sub(s.holdsSince) >= settleTime+streak.longest:
 			w.blame(s, now)
 		}
 	}
+}
+
+func (w *Watch) beginTrial(s *suspicion, e evidence, now time.Time) {
+	s.Begun, s.ranBefore = now, map[string]bool{}
+	for _, r := range e.runs {
+		if r.end.IsZero() {
+			s.ranBefore[r.ID] = true
+		}
+	}
+	w.avoid(s, firstPeriod, now)
 }
 
 func (w *Watch) avoid(s *suspicion, period time.Duration, now time.Time) {

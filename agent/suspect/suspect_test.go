@@ -22,6 +22,7 @@ type cluster struct {
 	takes              time.Duration // about; default 8 s
 	fails              func(row int, node string) bool
 	owner              func(row int) string // nil: ann
+	packs              bool                 // the other nodes get rows only while n1 is avoided or busy for long
 
 	*Watch
 	failed map[string]int
@@ -69,7 +70,12 @@ func (c *cluster) run(seed uint64) {
 			}
 		}
 
+		time.Sleep(time.Millisecond)
+		isBusy := !slices.ContainsFunc(cores[:c.cores], func(r *core) bool { return r == nil || r.Ran == 0 })
 		for i := range cores {
+			if c.packs && i >= c.cores && !isBusy && !c.avoids("n1", "ann") && row < c.rows {
+				continue
+			}
 			job := Job{ID: fmt.Sprint(row), Owner: "ann", Code: "fit", Work: "fit", Node: fmt.Sprint("n", i/c.cores+1)}
 			if c.owner != nil {
 				job.Owner = c.owner(row)
@@ -108,10 +114,11 @@ func TestBrokenNodeIsFound(t *testing.T) {
 		want       []string
 		mostFailed int // on the first of them
 	}{
-		"two nodes":      {cluster{nodes: 2, cores: 2, rows: 60, fails: on("n2")}, []string{"n2"}, 20},
-		"all rows taken": {cluster{nodes: 2, cores: 4, rows: 32, fails: on("n1")}, []string{"n1"}, 28},
-		"many nodes":     {cluster{nodes: 20, cores: 1, rows: 300, fails: on("n7")}, []string{"n7"}, 10},
-		"two of six":     {cluster{nodes: 6, cores: 1, rows: 100, fails: on("n1", "n2")}, []string{"n1", "n2"}, 12},
+		"two nodes":              {cluster{nodes: 2, cores: 2, rows: 60, fails: on("n2")}, []string{"n2"}, 20},
+		"all rows taken":         {cluster{nodes: 2, cores: 4, rows: 32, fails: on("n1")}, []string{"n1"}, 8},
+		"the other node is idle": {cluster{nodes: 2, cores: 4, rows: 32, packs: true, fails: on("n1")}, []string{"n1"}, 12},
+		"many nodes":             {cluster{nodes: 20, cores: 1, rows: 300, fails: on("n7")}, []string{"n7"}, 10},
+		"two of six":             {cluster{nodes: 6, cores: 1, rows: 100, fails: on("n1", "n2")}, []string{"n1", "n2"}, 12},
 		"long jobs": {
 			cluster{nodes: 4, cores: 1, rows: 30, takes: 5 * time.Minute, fails: on("n1")}, []string{"n1"}, 20,
 		},
@@ -141,10 +148,11 @@ func TestHealthyNodeIsNotBlamed(t *testing.T) {
 		for name, fails := range map[string]func(int, string) bool{
 			"all rows": rows(0, 999), "a third": aThird(seed), "each third": func(row int, _ string) bool { return row%3 == 0 },
 			"the first third": rows(0, 39), "the second third": rows(40, 79), "the last third": rows(80, 999),
-			"a dozen": rows(50, 61), "most nodes": on("n1", "n2", "n3"),
+			"a dozen": rows(50, 61), "the first eight": rows(0, 7), "most nodes": on("n1", "n2", "n3"),
 		} {
 			for _, c := range []cluster{
 				{nodes: 2, cores: 4}, {nodes: 4, cores: 1}, {nodes: 4, cores: 3, takes: 40 * time.Second},
+				{nodes: 2, cores: 4, packs: true},
 			} {
 				synctest.Test(t, func(t *testing.T) {
 					c.rows, c.fails = 120, fails
@@ -200,4 +208,47 @@ func TestCourseOfSuspicion(t *testing.T) {
 		c.run(1)
 		want("repaired", false, false, 0)
 	})
+}
+
+// TestEarlierSuccessesBlameNoNode: good jobs fill one node, and wrong ones that come later all fail on the other.
+func TestEarlierSuccessesBlameNoNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, begun := New(nil, quiet), time.Now()
+		job := func(id int, node string, ran time.Duration) Job {
+			return Job{ID: fmt.Sprint(id), Owner: "ann", Work: "fit", Node: node, Ran: ran}
+		}
+		for tick := range 120 {
+			var good []Job
+			for id := 0; id < 4 && tick <= 30; id++ {
+				if good = append(good, job(id, "n1", time.Since(begun))); tick == 30 {
+					w.Ended(job(id, "n1", time.Second), false) // seen late
+				}
+			}
+			for id := 0; id < 12 && tick == 2; id++ {
+				w.Ended(job(100+id, "n2", 0), true)
+			}
+			w.Review(func() []Job { return good })
+			time.Sleep(step)
+		}
+		if blamed, all := w.Blamed(nil), w.Avoidances(); len(blamed) > 0 || len(all) != 1 || all[0].ForAll {
+			t.Errorf("blamed %+v, avoided %+v; want only a trial for the owner", blamed, all)
+		}
+	})
+}
+
+// TestTrialDelaysLittle: a code that fails everywhere has one trial, also if no other node takes its jobs.
+func TestTrialDelaysLittle(t *testing.T) {
+	for nodes, most := range map[int]time.Duration{1: firstPeriod + 2*time.Minute, 2: 2 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			c, begun := cluster{nodes: nodes, cores: 4, rows: 200, packs: true, fails: rows(0, 999)}, time.Now()
+			if c.run(1); time.Since(begun) > most || len(c.blamed) > 0 {
+				t.Errorf("%d nodes: blamed %v after %v, want none within %v", nodes, c.blamed, time.Since(begun), most)
+			}
+			time.Sleep(trialPause)
+			c.nodes, c.rows, c.fails = 2, 32, on("n1")
+			if c.run(1); c.failed["n1"] > 12 {
+				t.Errorf("%d nodes: later, %d jobs failed on a broken node, want a new trial", nodes, c.failed["n1"])
+			}
+		})
+	}
 }

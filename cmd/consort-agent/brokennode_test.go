@@ -24,27 +24,41 @@ func TestBrokenNode(t *testing.T) {
 }
 
 func (w *slurmWorld) testBrokenNode(t *testing.T, broken, excluded string, pack bool) {
-	const failures = 12 // the least that count against two successes
+	const failures = 6 // that begin a trial
 	script := fmt.Sprintf(`if [ "$SLURMD_NODENAME" = %s ]; then
 		until [ "$(ls '%s' | wc -l)" -ge 2 ]; do sleep 0.1; done # the other node has two jobs
 		echo No space left on device >&2; exit 1
 	fi
 	: >'%[2]s'/$CONSORT_JOB
 	`, broken, t.TempDir()) + awaitGo + agenttest.Hello
-	s, jobs := w.newBurst(t, failures+2, script, fmt.Sprintf("options = ['--exclude=%s']", excluded))
+	s, jobs := w.newBurst(t, failures+4, script, fmt.Sprintf("options = ['--exclude=%s']", excluded))
 	if pack {
 		s.enablePacking()
 	}
 	s.start("")
 	eventually(t, "the failures", func() string {
 		open := slices.DeleteFunc(slices.Clone(jobs), func(j *slurmJob) bool { return s.Job(j.ref).EndReported })
-		if len(open) == 2 {
+		if len(open) <= 4 {
 			return ""
 		}
 		return fmt.Sprint(len(open), " jobs have not ended")
 	})
 	for _, j := range jobs {
 		j.release()
+	}
+	eventually(t, "enough jobs for blame", func() string {
+		if polls := s.Polls(); len(polls[len(polls)-1].Suspects) > 0 {
+			return ""
+		}
+		jobs = slices.DeleteFunc(jobs, func(j *slurmJob) bool { return s.Job(j.ref).EndReported })
+		for len(jobs) < 6 {
+			jobs = append(jobs, s.run(t, script, nil))
+			jobs[len(jobs)-1].release()
+		}
+		return "no node is suspected"
+	})
+	for _, j := range jobs {
+		j.wait("the end", func(job agenttest.Job) bool { return job.EndReported })
 	}
 	wantSuspects := func(want string) {
 		t.Helper()
