@@ -126,8 +126,8 @@ func (a *Attempts) count(ended *state.Attempt) {
 	}
 }
 
-// causeOf returns what the failures have in common that count as one: their job, or their owner if their inputs or their
-// size were the cause. One user's bad URLs and oversized jobs say nothing about the site.
+// causeOf returns what the failures have in common that count as one: their job, or their owner if their inputs or
+// their size were the cause. One user's bad URLs and oversized jobs say nothing about the site.
 func causeOf(owner string, failed *state.Attempt) string {
 	if failed.IsAboutJob() {
 		return "jobs of " + owner

@@ -70,7 +70,8 @@ func (r *resumed) others(needs *shape.Needs, refusers []string) (names []string)
 			names = append(names, r.known[i].Name)
 		}
 	}
-	return slices.DeleteFunc(append(names, r.awaited...), func(name string) bool { return slices.Contains(refusers, name) })
+	names = append(names, r.awaited...)
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(refusers, name) })
 }
 
 // refusersOf returns the sites that have refused a job for a fixed limit.
