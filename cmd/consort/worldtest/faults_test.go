@@ -54,8 +54,8 @@ var (
 	}
 	// The guest with NFS has one slow CPU.
 	nfsTrial = trial{
-		jobs: 48, time: 3 * time.Minute, work: 10 * time.Second,
-		kills: 2, outages: 2, outage: 20 * time.Second, cut: 20 * time.Second, cores: 8,
+		jobs: 48, time: 4 * time.Minute, work: 3 * time.Second,
+		kills: 2, outages: 2, outage: 20 * time.Second, cut: 20 * time.Second, cores: 4,
 	}
 	fullTrial = trial{
 		jobs: 1000, time: 10 * time.Minute, work: 20 * time.Second,

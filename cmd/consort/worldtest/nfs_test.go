@@ -55,7 +55,7 @@ func TestFaultsOnNFS(t *testing.T) {
 		plain := nfsTrial
 		plain.fs = fs
 		packed := plain
-		packed.pack, packed.cores = true, 4
+		packed.pack = true
 		t.Run("arrays", plain.run)
 		t.Run("packing", packed.run)
 	})
