@@ -52,7 +52,7 @@ func refusedf(class definition.Class, format string, args ...any) *Failure {
 	failure := failf(class, format, args...)
 	failure.Refused = true
 	if sizeLimit.MatchString(failure.Message) {
-		failure.Message = "size of the job: " + failure.Message
+		failure.Message = siteapi.AboutSize + failure.Message
 	}
 	return failure
 }

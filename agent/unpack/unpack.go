@@ -23,13 +23,15 @@ import (
 	"sync"
 
 	"golang.org/x/text/unicode/norm"
+
+	"consort/shared/siteapi"
 )
 
 var (
 	// ErrInvalid means that no site unpacks the file: it is damaged, has an unknown format or is not safe.
 	ErrInvalid = errors.New("cannot unpack the file")
 	// ErrTooLarge means that the unpacked files exceed the caller's limit.
-	ErrTooLarge = errors.New("the unpacked files are too large for this site")
+	ErrTooLarge = errors.New("the unpacked files are " + siteapi.TooLargeHere)
 )
 
 const (

@@ -9,6 +9,7 @@ import (
 	"consort/coordinator/command"
 	"consort/shared/definition"
 	"consort/shared/ids"
+	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
 
@@ -80,11 +81,8 @@ func IsFaultOfSite(c definition.Class) bool {
 		definition.ClassTransfer, definition.ClassLost}, c)
 }
 
-// Agents begin the messages of some failures with these words.
-const (
-	aboutInput = "input "
-	aboutSize  = "size of the job: "
-)
+// aboutInput begins the message of a failure that is about an input.
+const aboutInput = "input "
 
 // IsAboutJob reports whether an attempt failed because an input could not or may not be fetched, or because the job is
 // over a limit of the site. For a single owner, that says nothing about the site.
@@ -98,9 +96,10 @@ func IsOverLimit(class definition.Class, message string) bool {
 	isInput := strings.HasPrefix(message, aboutInput)
 	switch class {
 	case definition.ClassSiteConfig:
-		return isInput || strings.HasPrefix(message, aboutSize)
+		return isInput || strings.HasPrefix(message, siteapi.AboutSize)
 	case definition.ClassSiteTransient:
-		return isInput && strings.Contains(message, "too large for this site") || strings.HasPrefix(message, aboutSize)
+		return isInput && strings.Contains(message, siteapi.TooLargeHere) ||
+			strings.HasPrefix(message, siteapi.AboutSize)
 	}
 	return false
 }

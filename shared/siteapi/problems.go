@@ -6,6 +6,10 @@ const (
 	ProblemDrained = "the administrator has drained the site"
 	// ProblemDiskFull is PollRequest.Problem while a disk has too little room for jobs.
 	ProblemDiskFull = "its disk is nearly full"
+	// AboutSize is the start of FailRequest.Message if a job is over a limit of the batch system.
+	AboutSize = "size of the job: "
+	// TooLargeHere is in FailRequest.Message if an input is too large when it is unpacked.
+	TooLargeHere = "too large for this site"
 	// ProblemWorkFolder is the start of PollRequest.Problem while the work folder hangs or fails. Its path follows.
 	ProblemWorkFolder = "its work folder"
 )
