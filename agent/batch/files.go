@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -89,10 +88,7 @@ func (t *Tracker) look(j *Job) {
 		j.onChange()
 	}
 
-	exists := func(name string) bool {
-		_, err := os.Lstat(filepath.Join(j.spec.Dir, name))
-		return err == nil
-	}
+	exists := func(name string) bool { return hasFile(j.spec.Dir, name) }
 	if !t.direct && (isGone || slices.ContainsFunc(next, exists)) {
 		t.readFiles(j)
 	}

@@ -13,7 +13,7 @@ end_at_limit() {
 		pause=$!
 		wait "$pause" && left=$((left - step))
 	done
-	: >"$dir/limit"
+	true >"$dir/limit"
 	[ ! -e "$dir/leftovers" ] || exit 0 # the code has ended in time; see end_leftovers
 	end_code TERM
 	sleep @GRACE@ &

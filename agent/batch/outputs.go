@@ -2,8 +2,6 @@ package batch
 
 import (
 	_ "embed"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,17 +45,13 @@ func readRefused(dir string) string {
 
 // DoubtOfFiles returns why files of the code may be cut although the wrapper has found no refused one, or "".
 func DoubtOfFiles(dir string) string {
-	exists := func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil
-	}
 	switch {
-	case exists(refusedFile):
+	case hasFile(dir, refusedFile):
 		return ""
-	case exists(refusalsFile):
+	case hasFile(dir, refusalsFile):
 		return "the file server refused a write of this job or of another one on its node, as at a full quota. " +
 			"That matters if the code has removed the file, or has ignored an error of writing"
-	case exists(unaskedFile):
+	case hasFile(dir, unaskedFile):
 		return "the further nodes could not be asked whether the file server has accepted their files"
 	}
 	return ""

@@ -31,19 +31,26 @@ ask_nodes() {
 # end. It reports each only once, so the file refused exists before the question, and is empty until the answer.
 check_early() (
 	trap '' TERM
-	create "$dir/refused" || exit 0
+	[ ! -e "$dir/refused" ] && create "$dir/refused" || exit 0
 	refused=$(refused_files @OWN@)
 	[ -n "$refused" ] || exec rm -f "$dir/refused"
 	signal_group TERM # the attempt fails in any case
 	until_written write_refused
 )
 
-has_early_answer() { [ ! -e "$dir/refused" ] || is_whole "$dir/refused" 2>/dev/null; }
+# await_early_answer: check_early may still be at work when the code has ended.
+await_early_answer() {
+	waited=0
+	while [ -e "$dir/refused" ] && ! is_whole "$dir/refused" 2>/dev/null && [ "$waited" -lt 3000 ]; do
+		waited=$((waited + 1))
+		sleep 1
+	done
+}
 
 # sync_outputs: writes the code's files to disk. If one is refused, it fails, and the file refused has the reason.
 sync_outputs() {
 	if [ "$nodes" -eq 1 ]; then refused=$(refused_files @OWN@); else ask_nodes; fi
-	until_written has_early_answer
+	await_early_answer
 	[ -z "$refused" ] || until_written write_refused
 	[ ! -e "$dir/refused" ]
 }

@@ -3,8 +3,6 @@ package batch
 import (
 	_ "embed"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -58,12 +56,11 @@ type Samples struct {
 
 // ReadSamples returns the samples of the wrapper in an attempt's folder.
 func ReadSamples(dir string) Samples {
-	_, err := os.Lstat(filepath.Join(dir, nodeMemoryFile))
-	s := Samples{NodeRanOut: err == nil}
+	s := Samples{NodeRanOut: hasFile(dir, nodeMemoryFile)}
 
 	data, _, _ := readMarker(dir, usageFile) // a short code has none
 	var largest, total, cpu, steps int64
-	_, err = fmt.Sscanf(string(data), "%d %d %d %d\n", &largest, &total, &cpu, &steps)
+	_, err := fmt.Sscanf(string(data), "%d %d %d %d\n", &largest, &total, &cpu, &steps)
 	if err == nil && min(largest, total, cpu) >= 0 && max(largest, total, cpu) <= 1<<48 {
 		s.LargestBytes, s.TotalBytes, s.CPUSeconds, s.HasSteps = largest<<10, total<<10, float64(cpu)/100, steps > 0
 	}
@@ -72,10 +69,7 @@ func ReadSamples(dir string) Samples {
 
 // HasOutgrownLane reports whether the code of an attempt was ended because a step of its srun could not be kept in
 // its lane. Whatever its status is, it must run again, in a batch job of its own.
-func HasOutgrownLane(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, outsideLaneFile))
-	return err == nil
-}
+func HasOutgrownLane(dir string) bool { return hasFile(dir, outsideLaneFile) }
 
 // AddTo completes the record of an ended job. Its CPU time lacks the processes that were killed with their parents.
 func (s Samples) AddTo(r *Record) {

@@ -51,11 +51,21 @@ flush_logs() {
 	for log in "$stdout" "$stderr" "$dir/progress"; do test -s "$log"; done
 }
 
+# check_refusals: ends a code whose file was refused.
+check_refusals() {
+	next_check=$((now + 1000))
+	! has_new_refusals || check_early
+	[ -e "$dir/refused" ] || return 0
+	pause_watch @GRACE@
+	signal_group KILL
+	exit 0
+}
+
 # watch_code: takes samples, and ends a code that has lost a process for memory. Such an attempt fails in any case, and
 # a pool of processes would wait for its worker until the run limit. Samples become rarer with time.
 watch_code() {
 	pause='' largest=0 total=0 cpu=0 steps=0 ticks=0 bytes=0
-	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0
+	sampled_at=0 computed_at=0 active_at=0 killed_at='' next=0 next_check=0
 	trap '[ -z "$pause" ] || kill "$pause"; exit 0' TERM
 	trap '' HUP USR1 USR2 XCPU
 	read_clock
@@ -64,11 +74,11 @@ watch_code() {
 		flush_logs
 		read_clock
 		! has_lost_process || break
+		[ "$now" -lt "$next_check" ] || check_refusals
 		[ "$now" -ge "$next" ] || continue
 
 		sampled_at=$now gap=$((now - began < 30000 ? (now - began) / 10 : 3000))
 		take_sample
-		! has_new_refusals || check_early
 		read_clock
 		next=$((sampled_at + gap))
 		[ "$total" -lt 8000000 ] || next=$((next + 30 * (now - sampled_at))) # Pss of many GiB takes seconds

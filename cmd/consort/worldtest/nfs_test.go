@@ -235,7 +235,7 @@ echo second >>answer`
 func (u nfsUser) meetsQuota() {
 	const cut = "gate; printf %0300000d 1 >answer; gate"
 	jobs := u.start(cut, "echo whole >answer; gate", "echo whole >answer; gate",
-		"gate; printf %0300000d 1 >step; gate")
+		"trap '' TERM; gate; printf %0300000d 1 >step; gate")
 	victim, innocent, waiting, long := jobs[0], jobs[1], jobs[2], jobs[3]
 	defer u.fs.SetQuota(0)
 	u.fs.SetQuota(1)
