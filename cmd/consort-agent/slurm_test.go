@@ -270,21 +270,14 @@ func (w *slurmWorld) testFullDisk(t *testing.T) {
 	}
 	prepares := s.run(t, agenttest.Hello, nil)
 	starts.startNow()
-	ends.release()
-	eventually(t, "jobs that cannot write", func() string {
-		for _, path := range []string{ends.file(batch.ExitFile + ".new"), starts.file(batch.StartedFile)} {
-			if info, err := os.Stat(path); err != nil || info.Size() > 0 {
-				return path
-			}
-		}
-		return ""
-	})
+	starts.waitReason("waits for room")
 	prepares.waitReason("the disk of the site is full")
+	ends.release() // it has kept room for its report
+	ends.check("COMPLETED", "", 1)
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 
-	ends.check("COMPLETED", "", 1)
 	starts.check("COMPLETED", "", 1)
 	prepares.startNow()
 	prepares.check("COMPLETED", "", 1)

@@ -166,14 +166,16 @@ func TestDataAtTheSite(t *testing.T) {
 	u.checkInputRecord(changed, prov.ExternalID(address, hashOfText("other")), hashOfText("other"), "other")
 
 	u.wantAnswer("packed/a.txt:one\n", u.run("inputs", "packed", web.URL+"/pub/set.zip"))
-	u.wantFailure("site archive has no file for "+web.URL+"/pub/none", run(web.URL+"/pub/none"))
-	u.wantFailure("site archive has no file for", run(web.URL+"/pub/key"))
+	runThere := func(address string) userapi.Ref { return u.run("inputs", "file", address, "RUNSITE", "archive") }
+	u.wantFailure("site archive has no file for "+web.URL+"/pub/none", runThere(web.URL+"/pub/none"))
+	u.wantFailure("site archive has no file for", runThere(web.URL+"/pub/key"))
 	u.wantFailure("cannot use its data folder", run("https://all.example/archive/agent.key"))
-	u.wantFailure("the limit is 1048576", run(web.URL+"/pub/large"))
+	u.wantFailure("the limit is 1048576", runThere(web.URL+"/pub/large"))
 	u.wantCount(&requests, "\n", 0)
 
 	u.wantAnswer("fetched", run(web.URL+"/pub/new/x"), run(address+"?cutout=1"))
 	u.wantCount(&requests, "\n", 2)
+	u.wantAnswer("fetched", run(web.URL+"/pub/none")) // by the other site
 }
 
 // waitForPreference waits until two sites accept a job with an input, and the user reads that one has the data.
