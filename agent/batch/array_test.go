@@ -63,8 +63,12 @@ func simulateArrays(t *testing.T, test func(*arraySite)) {
 
 func (w *arraySite) restart() {
 	w.stop()
-	ctx, cancel := context.WithCancel(w.Context())
 	w.Tracker = NewTracker(TrackerConfig{System: slowArrays{w.system, w}, Work: w.dir})
+	w.run()
+}
+
+func (w *arraySite) run() {
+	ctx, cancel := context.WithCancel(w.Context())
 	var running sync.WaitGroup
 	running.Go(func() { w.Tracker.Run(ctx) })
 	w.stop = func() { cancel(); running.Wait() }
@@ -129,7 +133,9 @@ func TestArraysOfCodesThatUseTheID(t *testing.T) {
 		w.submitBurst(w.prepare(3, usesID), nil)
 		w.wantSubmits(0, 3)
 
+		w.stop()
 		w.arraySystem = arraysWithOneID{slowArrays{w.system, w}}
+		w.run()
 		w.submitBurst(slices.Concat(w.prepare(4, usesID), w.prepare(2)), nil)
 		w.wantSubmits(4, 3, 2)
 	})

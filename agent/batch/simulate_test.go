@@ -1,6 +1,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -178,10 +179,15 @@ type tracked struct {
 
 // simulate runs a test in simulated time.
 func simulate(t *testing.T, system *slowSystem, test func(*tracked)) {
-	dir := t.TempDir()
+	simulateWith(t, TrackerConfig{}, system, test)
+}
+
+func simulateWith(t *testing.T, cfg TrackerConfig, system *slowSystem, test func(*tracked)) {
+	dir := cmp.Or(cfg.Work, t.TempDir())
+	cfg.System = system
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
-		w := &tracked{T: t, Tracker: NewTracker(TrackerConfig{System: system}), system: system, dir: dir}
+		w := &tracked{T: t, Tracker: NewTracker(cfg), system: system, dir: dir}
 		done := make(chan struct{})
 		go func() { w.Tracker.Run(ctx); close(done) }()
 		defer func() { stop(); <-done }()

@@ -12,7 +12,7 @@ import (
 func TestQueryCost(t *testing.T) {
 	count := func(jobs int, latency time.Duration) (queries int) {
 		s := &slowSystem{latency: latency}
-		simulate(t, s, func(w *tracked) {
+		simulateWith(t, TrackerConfig{Work: t.TempDir()}, s, func(w *tracked) {
 			for range jobs {
 				j := w.follow()
 				go func() { _ = j.Submit(w.Context(), func(string) {}) }()
