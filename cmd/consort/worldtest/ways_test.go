@@ -40,6 +40,7 @@ func startWaysCluster(t *testing.T, daemons []string) *slurmtest.Cluster {
 	cluster := slurmtest.Start(t, slurmtest.Options{NoAccounting: true, Nodes: 3, Cores: 8, Lines: []string{
 		"PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE",
 		"PartitionName=narrow Nodes=ALL MaxCPUsPerNode=1",
+		"MessageTimeout=100", // in the guest with NFS, a step can take longer to start than srun waits by default
 	}, Daemons: daemons})
 	// One core: with more, each attempt could get a runner of its own.
 	node := strings.Fields(cluster.Run("sinfo", "--noheader", "--Node", "--format=%N"))[0]
