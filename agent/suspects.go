@@ -77,7 +77,7 @@ func (a *Agent) reviewSuspects() {
 	a.suspects.Store(new(watch.Blamed(a.batch.Avoid(watch.Avoidances()))))
 }
 
-// suspectedNodes returns the nodes of which the administrator is told.
+// suspectedNodes returns the nodes that the administrator sees.
 func (a *Agent) suspectedNodes() []siteapi.Suspect {
 	if all := a.suspects.Load(); all != nil {
 		return *all

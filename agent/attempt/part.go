@@ -103,7 +103,7 @@ func (a *Attempt) stopBeforeDowntime() bool {
 	return err == nil
 }
 
-// noteSignals tells the user where the batch system keeps the signals from working as usual.
+// noteSignals adds a note if the batch system keeps the signals from working as usual.
 func (a *Attempt) noteSignals() {
 	if batch.IgnoresTerm(a.dir.meta()) {
 		a.notef("the code and its children were started with TERM ignored, because a preemption at this site sends TERM " +
@@ -173,7 +173,7 @@ func (a *Attempt) endOfPart(end batch.Record, d *definition.Definition) error {
 		cmp.Or(err, errNothingSaved), leftOut)
 }
 
-// noticeOfCode stands for the notice of a code that has ended its part without one.
+// noticeOfCode is used as the notice of a code that has ended its part without one.
 const noticeOfCode = "code"
 
 // hasStoppedItself reports whether the code has ended with the exit code that means "saved, not finished".

@@ -21,7 +21,7 @@ const (
 	ignoresTermFile = "ignores-term" // exists if the code was started with TERM ignored
 )
 
-// PreemptionVariable is the environment variable in which an adapter tells the wrapper of a code with checkpoints what
+// PreemptionVariable is the environment variable by which an adapter shows the wrapper of a code with checkpoints what
 // the batch system does: some of the following words, with commas between them. Without it, the wrapper expects to be
 // the only process that gets a warning.
 const PreemptionVariable = "CONSORT_PREEMPTION"

@@ -6,7 +6,7 @@
 //
 //  1. A trial: the node is avoided for a short time, and only by the owner of the jobs. If these then fail on the other
 //     nodes, the suspicion is dropped.
-//  2. If jobs succeed there that have started since, the node is blamed: the administrator is told, and it is avoided
+//  2. If jobs succeed there that started since, the node is blamed: the administrator is alerted, and it is avoided
 //     for longer.
 //
 // After each time, the node gets jobs again. One success ends the suspicion.
@@ -146,7 +146,7 @@ func (w *Watch) Ended(j Job, failed bool) {
 	}
 }
 
-// Urgent tells when a Review should not wait, because a node may have to be avoided.
+// Urgent signals when a Review should not wait, because a node may have to be avoided.
 func (w *Watch) Urgent() <-chan struct{} { return w.urgent }
 
 // history returns the history of a group. A new one may replace the one whose last end is the oldest.
@@ -301,7 +301,7 @@ func (w *Watch) avoid(s *suspicion, period time.Duration, now time.Time) {
 	w.logger.Info("jobs fail on a node; the site tries to do without it", "node", s.Node, "code", s.Code, "for", period)
 }
 
-// blame tells the administrator. The jobs of one owner close a node for all only once a day, and not if it works for
+// blame alerts the administrator. The jobs of one owner close a node for all only once a day, and not if it works for
 // another owner.
 func (w *Watch) blame(s *suspicion, now time.Time) {
 	s.Blamed, s.Period = true, max(s.Period, blamedPeriod)
@@ -344,7 +344,7 @@ func (w *Watch) Avoidances() (all []batch.Avoidance) {
 	return append(all, others...)
 }
 
-// Blamed returns the nodes of which the administrator is told, by name. avoided has those that jobs really avoid.
+// Blamed returns the nodes that the administrator sees, by name. avoided has those that jobs really avoid.
 func (w *Watch) Blamed(avoided []string) (all []siteapi.Suspect) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,7 +16,7 @@ func (s *Status) SuspectedNodes() (all []string) {
 	return all
 }
 
-// NodeNotice tells a user that an attempt has failed on a node which its site suspects. It is empty for all other
+// NodeNotice informs a user that an attempt has failed on a node which its site suspects. It is empty for all other
 // attempts, and for nil.
 func (s *Service) NodeNotice(a *state.Attempt) string {
 	const margin = time.Minute // the clocks of a site's machines differ

@@ -16,7 +16,7 @@ trap 'trap "" USR1; sleep %d; grep -q "^State:.S" /proc/$worker/status || exit 1
 echo up; while :; do sleep 0.2; done`, seconds)
 }
 
-// EndsChild is the start of a script that goes on only if TERM ends its child.
+// EndsChild is the start of a script that continues only if TERM ends its child.
 const EndsChild = `mkfifo born; sh -c 'echo >born; exec sleep 600' & read _ <born; kill $!; wait; rm born; `
 
 // NewPart returns a job that runs a script with checkpoints, whose signal is USR1. p has further settings; its Args

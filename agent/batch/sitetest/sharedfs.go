@@ -95,7 +95,7 @@ func (fs *SharedFS) Run(side Side, words ...string) string {
 }
 
 // Folder creates a folder of an account in the shared folder, and returns its path. On the clients, root counts as the
-// account nobody.
+// account "nobody".
 func (fs *SharedFS) Folder(name, account string) string {
 	fs.t.Helper()
 	path := filepath.Join("/mnt/shared", name)
