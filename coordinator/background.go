@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"consort/coordinator/uploads"
+	"consort/coordinator/sftpserver"
 	"consort/shared/telemetry/metrics"
 )
 
@@ -76,7 +76,7 @@ func (t *task) stopWithin(ctx context.Context) error {
 // startBackground starts the tasks of the background.
 func (s *Server) startBackground(context.Context) error {
 	b := &s.background
-	sftp, err := uploads.NewServer(uploads.ServerConfig{
+	sftp, err := sftpserver.NewServer(sftpserver.ServerConfig{
 		Uploads: s.uploads, Sites: s.sites, HostKey: s.hostKey, Logger: s.cfg.Logger.With("part", "sftp"),
 		Node: s.identity.Node,
 	})

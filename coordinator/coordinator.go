@@ -40,13 +40,13 @@ import (
 	"consort/coordinator/replica"
 	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
+	"consort/coordinator/sftpserver"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
 	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
-	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
@@ -78,7 +78,7 @@ type Server struct {
 	hub      *watch.Hub
 	files    *content.Store
 	allFiles *filestore.Service // also those of other nodes
-	uploads  *uploads.Uploads
+	uploads  *sftpserver.Uploads
 	state    *state.Store
 	// maybeRestored means that the state may come from a backup.
 	maybeRestored bool
@@ -114,7 +114,7 @@ type Server struct {
 	leading     leaderWork
 
 	api                 *api.Server
-	sftpServer          atomic.Pointer[uploads.Server]
+	sftpServer          atomic.Pointer[sftpserver.Server]
 	peers               net.Listener
 	http, sftp, metrics net.Listener // metrics: also for health checks; nil if not configured
 	background          background
@@ -322,7 +322,7 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	})
 
 	leases := &lateLeases{}
-	s.uploads, err = uploads.New(
+	s.uploads, err = sftpserver.New(
 		s.files, filepath.Join(s.dir("content"), "incoming"), leases, s.cfg.Logger.With("part", "uploads"),
 	)
 	if err != nil {
@@ -381,7 +381,7 @@ func (s *Server) notice() string {
 // when both exist.
 type lateLeases struct{ attempts *attempts.Service }
 
-func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch uint64) (uploads.Lease, error) {
+func (l *lateLeases) UploadLease(ctx context.Context, site, job string, epoch uint64) (sftpserver.Lease, error) {
 	return l.attempts.UploadLease(ctx, site, job, epoch)
 }
 

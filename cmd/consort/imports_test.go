@@ -79,7 +79,7 @@ var layers = [][]string{
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
 		"coordinator/notify", "coordinator/cluster", "coordinator/backup", "coordinator/resumable", "coordinator/usage"},
-	{"coordinator/uploads", "coordinator/auth", "coordinator/openid"},
+	{"coordinator/sftpserver", "coordinator/auth", "coordinator/openid"},
 	{"coordinator/filestore/local", "coordinator/filestore/s3"},
 	{"coordinator/filestore"},
 	{"coordinator/content"},

@@ -24,10 +24,10 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/peer"
 	"consort/coordinator/replica"
+	"consort/coordinator/sftpserver"
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
-	"consort/coordinator/uploads"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
@@ -60,10 +60,10 @@ type Files interface {
 // Uploads are the files that sites push before they are sealed.
 type Uploads interface {
 	Offset(ctx context.Context, job string, epoch uint64, path string) (verified int64, prefixSHA256 string, err error)
-	SealedFile(job string, epoch uint64, path string) (uploads.ManifestFile, bool, error)
+	SealedFile(job string, epoch uint64, path string) (sftpserver.ManifestFile, bool, error)
 	Sealed(job string, epoch uint64) (bool, error)
-	Seal(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
-	SealInMemory(ctx context.Context, job string, epoch uint64, files []uploads.ManifestFile) error
+	Seal(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
+	SealInMemory(ctx context.Context, job string, epoch uint64, files []sftpserver.ManifestFile) error
 	Discard(ctx context.Context, job string, epoch uint64) error
 	DiscardExcept(ctx context.Context, keep func(job string, epoch uint64) bool) error
 }
@@ -225,12 +225,12 @@ func (s *Service) propose(ctx context.Context, a Attempt, body proto.Message) (s
 //
 // That asks for each file, so a yes may come from a state that is a second old. Files of an attempt that has ended
 // meanwhile do no harm, because its commit is refused.
-func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint64) (uploads.Lease, error) {
-	lease := uploads.Lease{Job: job, Epoch: epoch, MaxFiles: MaxFiles, MaxBytes: MaxBytes, MaxFileBytes: MaxBytes}
+func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint64) (sftpserver.Lease, error) {
+	lease := sftpserver.Lease{Job: job, Epoch: epoch, MaxFiles: MaxFiles, MaxBytes: MaxBytes, MaxFileBytes: MaxBytes}
 	if isStayUpload(epoch) {
 		_, err := s.wantedStay(ctx, Attempt{site, job, epoch})
 		if errors.Is(err, command.ErrStale) {
-			err = uploads.ErrNoLease
+			err = sftpserver.ErrNoLease
 		}
 		return lease, err
 	}
@@ -242,10 +242,10 @@ func (s *Service) UploadLease(ctx context.Context, site, job string, epoch uint6
 		}
 	}
 	if errors.Is(err, command.ErrStale) || err == nil && (j.Deleted || uws.Phase(j.Phase) == uws.Archived) {
-		return uploads.Lease{}, uploads.ErrNoLease
+		return sftpserver.Lease{}, sftpserver.ErrNoLease
 	}
 	if err != nil {
-		return uploads.Lease{}, err
+		return sftpserver.Lease{}, err
 	}
 	return lease, nil
 }

@@ -8,8 +8,8 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
+	"consort/coordinator/sftpserver"
 	"consort/coordinator/state"
-	"consort/coordinator/uploads"
 	"consort/shared/siteapi"
 	"consort/shared/uws"
 )
@@ -209,7 +209,7 @@ func (s *Service) Secrets(ctx context.Context, a Attempt) (siteapi.Secrets, erro
 }
 
 // makeSafe returns when sealed files would survive the loss of this node.
-func (s *Service) makeSafe(ctx context.Context, sealed []uploads.ManifestFile) error {
+func (s *Service) makeSafe(ctx context.Context, sealed []sftpserver.ManifestFile) error {
 	files := make([]content.File, len(sealed))
 	for i, f := range sealed {
 		files[i] = content.File{SHA256: f.SHA256, Size: f.Size}

@@ -13,8 +13,8 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/peer"
+	"consort/coordinator/sftpserver"
 	"consort/coordinator/state"
-	"consort/coordinator/uploads"
 	"consort/shared/retry"
 )
 
@@ -32,7 +32,7 @@ const (
 
 // keptErrors keep their identity between nodes, by these permanent names. All others become ErrUploadAway.
 var keptErrors = map[string]error{
-	"sealed": uploads.ErrSealed, "manifest": uploads.ErrManifest, "not-safe": content.ErrNotSafe,
+	"sealed": sftpserver.ErrSealed, "manifest": sftpserver.ErrManifest, "not-safe": content.ErrNotSafe,
 }
 
 // uploadCall is a function that must run on the node that received the files of an attempt. It is forwarded as a

@@ -13,7 +13,7 @@ import (
 
 	"consort/coordinator/command"
 	"consort/coordinator/content"
-	"consort/coordinator/uploads"
+	"consort/coordinator/sftpserver"
 	"consort/shared/definition"
 	"consort/shared/failpoint"
 	"consort/shared/ids"
@@ -43,7 +43,7 @@ func (s *Service) Offsets(ctx context.Context, a Attempt, r siteapi.OffsetReques
 		return siteapi.OffsetResponse{}, err
 	}
 	for _, path := range r.Paths {
-		if err := uploads.CheckPath(path); err != nil {
+		if err := sftpserver.CheckPath(path); err != nil {
 			return siteapi.OffsetResponse{}, fmt.Errorf("%w: the name of output %.256q: %w", command.ErrInvalid, path, err)
 		}
 	}
@@ -76,7 +76,7 @@ func (s *Service) offsetsHere(ctx context.Context, a Attempt, r siteapi.OffsetRe
 // the seal: a site must not learn whether the store has the same content from somebody else.
 func (s *Service) proveSealed(ctx context.Context, a Attempt, paths []string) (map[string]string, error) {
 	proofs := map[string]string{}
-	var files []uploads.ManifestFile
+	var files []sftpserver.ManifestFile
 	for _, path := range paths {
 		f, isSealed, err := s.cfg.Uploads.SealedFile(a.Job, a.Epoch, path)
 		if err != nil {
@@ -100,7 +100,7 @@ func (s *Service) Seal(ctx context.Context, a Attempt, r siteapi.SealRequest) (s
 	if isStayUpload(a.Epoch) {
 		return s.sealStay(ctx, a, r)
 	}
-	if _, err := s.UploadLease(ctx, a.Site, a.Job, a.Epoch); errors.Is(err, uploads.ErrNoLease) {
+	if _, err := s.UploadLease(ctx, a.Site, a.Job, a.Epoch); errors.Is(err, sftpserver.ErrNoLease) {
 		return siteapi.SealResponse{}, command.ErrStale
 	} else if err != nil {
 		return siteapi.SealResponse{}, err
@@ -110,9 +110,9 @@ func (s *Service) Seal(ctx context.Context, a Attempt, r siteapi.SealRequest) (s
 
 func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest) (siteapi.SealResponse, error) {
 	proofs := make([]string, len(r.Files))
-	files := make([]uploads.ManifestFile, len(r.Files))
+	files := make([]sftpserver.ManifestFile, len(r.Files))
 	for i, f := range r.Files {
-		files[i] = uploads.ManifestFile{Path: f.Path, Size: f.Size, SHA256: f.SHA256}
+		files[i] = sftpserver.ManifestFile{Path: f.Path, Size: f.Size, SHA256: f.SHA256}
 		proofs[i] = s.outputProof(a, f.Path, f.SHA256, f.Size)
 	}
 	seal := s.cfg.Uploads.Seal
@@ -127,7 +127,7 @@ func (s *Service) sealHere(ctx context.Context, a Attempt, r siteapi.SealRequest
 		return siteapi.SealResponse{Proofs: proofs}, nil
 	}
 
-	var refused *uploads.SealError
+	var refused *sftpserver.SealError
 	if !errors.As(err, &refused) {
 		return siteapi.SealResponse{}, err
 	}
@@ -177,13 +177,13 @@ func (s *Service) StageManifest(ctx context.Context, a Attempt, part siteapi.Man
 // checkSealed fails if the attempt has not sealed a file.
 func (s *Service) checkSealed(a Attempt, f siteapi.ManifestFile) error {
 	folder, isFolder := strings.CutSuffix(f.Path, "/")
-	if isFolder && f.SHA256 == "" && f.Size == 0 && !f.Stays && uploads.CheckPath(folder) == nil {
+	if isFolder && f.SHA256 == "" && f.Size == 0 && !f.Stays && sftpserver.CheckPath(folder) == nil {
 		return nil
 	}
 	if !ids.ValidSHA256(f.SHA256) || f.Size < 0 {
 		return fmt.Errorf("%w: the SHA-256 or the size of file %.256q is malformed", command.ErrInvalid, f.Path)
 	}
-	if err := uploads.CheckPath(f.Path); err != nil {
+	if err := sftpserver.CheckPath(f.Path); err != nil {
 		return fmt.Errorf("%w: %w", command.ErrInvalid, err)
 	}
 	if f.Stays { // it is not read before the site has sent it

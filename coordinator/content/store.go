@@ -2,7 +2,7 @@
 // change. Package filestore makes them survive the loss of the node.
 //
 // Files are durable: Put returns only after file and folder are synced to the disk. The callers decide which files are
-// still needed, and remove the others (package housekeeping). Package uploads receives the files of sites.
+// still needed, and remove the others (package housekeeping). Package sftpserver receives the files of sites.
 //
 //	<dir>/sha256/ab/<64 hex digits>    stored files, read only
 //	<dir>/checksums/<64 hex digits>    Checksums of the large ones

@@ -22,10 +22,10 @@ import (
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
 	"consort/coordinator/resumable"
+	"consort/coordinator/sftpserver"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
-	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/siteapi"
@@ -98,7 +98,7 @@ var rules = []rule{
 	{sites.ErrProtocol, http.StatusBadRequest, siteapi.CodeProtocol},
 	{sites.ErrReplaced, http.StatusConflict, siteapi.CodeStale},
 	{command.ErrStale, http.StatusConflict, siteapi.CodeStale},
-	{uploads.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
+	{sftpserver.ErrNoLease, http.StatusConflict, siteapi.CodeStale},
 	{attempts.ErrUploadAway, http.StatusServiceUnavailable, siteapi.CodeAway},
 	{jobs.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
 	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
@@ -125,8 +125,8 @@ var rules = []rule{
 	{content.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
 	{definition.ErrTooLarge, http.StatusRequestEntityTooLarge, "too-large"},
 	{content.ErrCorrupt, http.StatusInternalServerError, "damaged"},
-	{uploads.ErrSealed, http.StatusConflict, "conflict"},
-	{uploads.ErrManifest, http.StatusBadRequest, "invalid"},
+	{sftpserver.ErrSealed, http.StatusConflict, "conflict"},
+	{sftpserver.ErrManifest, http.StatusBadRequest, "invalid"},
 	{command.ErrInvalid, http.StatusBadRequest, "invalid"},
 	{state.ErrCursor, http.StatusBadRequest, "invalid"},
 	{uws.ErrInvalid, http.StatusBadRequest, "invalid"},

@@ -1,4 +1,4 @@
-package uploads_test
+package sftpserver_test
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"consort/agent/staging"
-	"consort/coordinator/uploads"
+	"consort/coordinator/sftpserver"
 )
 
 func TestPushAndSeal(t *testing.T) {
@@ -59,7 +59,7 @@ func TestPushAndSeal(t *testing.T) {
 			t.Errorf("offset after the seal: %d %s %v", n, sum, err)
 		}
 	}
-	want(t, w.seal(job, 1, m[:2]), uploads.ErrSealed)
+	want(t, w.seal(job, 1, m[:2]), sftpserver.ErrSealed)
 
 	_, err = w.uploader("here", w.site("here")).Push(t.Context(), staging.Upload{Job: job, Epoch: 1, Files: files})
 	want(t, err, staging.ErrRefused)
@@ -83,15 +83,15 @@ func TestSealDifferences(t *testing.T) {
 	bad := append([]staging.ManifestFile{}, m...)
 	bad[0].SHA256, bad[1].Size = digest([]byte("other")), 11
 	bad = append(bad, staging.ManifestFile{Path: "never", Size: 1, SHA256: m[0].SHA256})
-	var se *uploads.SealError
+	var se *sftpserver.SealError
 	if err := w.seal(job, 3, bad); !errors.As(err, &se) {
 		t.Fatalf("got %v, want a SealError", err)
 	}
-	got := map[string]uploads.ProblemKind{}
+	got := map[string]sftpserver.ProblemKind{}
 	for _, p := range se.Problems {
 		got[p.Path] = p.Kind
 	}
-	if len(got) != 3 || got["a"] != uploads.WrongHash || got["b"] != uploads.WrongSize || got["never"] != uploads.Missing {
+	if len(got) != 3 || got["a"] != sftpserver.WrongHash || got["b"] != sftpserver.WrongSize || got["never"] != sftpserver.Missing {
 		t.Errorf("problems: %+v", se.Problems)
 	}
 	// Bytes damaged on the coordinator's disk show after a restart, and pushing again cures them.
@@ -103,7 +103,7 @@ func TestSealDifferences(t *testing.T) {
 	check(t, os.WriteFile(incoming, b, 0o600))
 	w.start()
 	if err := w.seal(job, 3, m); !errors.As(err, &se) || len(se.Problems) != 1 ||
-		se.Problems[0].Kind != uploads.WrongHash {
+		se.Problems[0].Kind != sftpserver.WrongHash {
 		t.Fatalf("got %v, want one wrong hash", err)
 	}
 	_, err = u.Push(t.Context(), up)
@@ -113,7 +113,7 @@ func TestSealDifferences(t *testing.T) {
 		{{Path: "../x", SHA256: m[0].SHA256}}, {{Path: "x", Size: -1, SHA256: m[0].SHA256}},
 		{{Path: "x", SHA256: "abc"}}, {m[0], m[0]},
 	} {
-		want(t, w.seal(job, 3, bad), uploads.ErrManifest)
+		want(t, w.seal(job, 3, bad), sftpserver.ErrManifest)
 	}
 }
 
@@ -122,9 +122,9 @@ func TestSealNeedsUpload(t *testing.T) {
 	w := newWorld(t)
 	stored, err := w.store.Put(t.Context(), bytes.NewReader([]byte("secret")), 100)
 	check(t, err)
-	var se *uploads.SealError
+	var se *sftpserver.SealError
 	err = w.seal(w.lease("here", 1), 1, []staging.ManifestFile{{Path: "x", Size: stored.Size, SHA256: stored.SHA256}})
-	if !errors.As(err, &se) || se.Problems[0].Kind != uploads.Missing {
+	if !errors.As(err, &se) || se.Problems[0].Kind != sftpserver.Missing {
 		t.Fatalf("got %v, want it missing", err)
 	}
 }
@@ -138,7 +138,7 @@ func TestSealAfterLostContent(t *testing.T) {
 	check(t, err)
 	check(t, w.seal(job, 1, m))
 	w.removeContent(m[0].SHA256)
-	var se *uploads.SealError
+	var se *sftpserver.SealError
 	if err := w.seal(job, 1, m); !errors.As(err, &se) {
 		t.Fatalf("got %v, want a SealError", err)
 	}
@@ -261,7 +261,7 @@ func TestUploadErrors(t *testing.T) {
 		c.HostKey = newKey(t).PublicKey()
 	}), job, 2, f), staging.ErrHostKey)
 
-	small := uploads.Lease{Job: w.lease("here", 1), Epoch: 1, MaxFiles: 2, MaxBytes: 1500, MaxFileBytes: 1200}
+	small := sftpserver.Lease{Job: w.lease("here", 1), Epoch: 1, MaxFiles: 2, MaxBytes: 1500, MaxFileBytes: 1200}
 	w.grant("here", small)
 	b, c := output(t, dir, "b", 1000, 2), output(t, dir, "c", 0, 3)
 	want(t, push(u, small.Job, 1, f, b), staging.ErrRefused)

@@ -1,4 +1,4 @@
-package uploads_test
+package sftpserver_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package uploads_test
+package sftpserver_test
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"consort/coordinator/content"
-	"consort/coordinator/uploads"
+	"consort/coordinator/sftpserver"
 	"consort/shared/ids"
 	"consort/shared/testenv"
 )
@@ -82,9 +82,9 @@ func TestOpenSSH(t *testing.T) {
 	if !ok {
 		t.Fatalf("sftp: %s", out)
 	}
-	m := []uploads.ManifestFile{{Path: "tree/sub/7", Size: 7, SHA256: digest([]byte("xxxxxxx"))}}
+	m := []sftpserver.ManifestFile{{Path: "tree/sub/7", Size: 7, SHA256: digest([]byte("xxxxxxx"))}}
 	for _, name := range []string{"big", "final", "again"} {
-		m = append(m, uploads.ManifestFile{Path: name, Size: big.Size, SHA256: digest(whole)})
+		m = append(m, sftpserver.ManifestFile{Path: name, Size: big.Size, SHA256: digest(whole)})
 		n, sum, err := w.uploads.Offset(t.Context(), job, 1, name)
 		if n != big.Size || sum != digest(whole) || err != nil {
 			t.Errorf("%s: offset %d %v", name, n, err)
@@ -305,7 +305,7 @@ func TestSealBlocksOpenFiles(t *testing.T) {
 	check(t, err)
 	_, err = f.Write([]byte("good"))
 	check(t, err)
-	check(t, w.uploads.Seal(t.Context(), job, 1, []uploads.ManifestFile{
+	check(t, w.uploads.Seal(t.Context(), job, 1, []sftpserver.ManifestFile{
 		{Path: "f", Size: 4, SHA256: digest([]byte("good"))},
 	}))
 	if _, err := f.WriteAt([]byte("evil"), 0); err == nil {
@@ -359,7 +359,7 @@ func TestServerLimits(t *testing.T) {
 	w := newWorld(t)
 	key := w.site("here")
 	job := w.lease("here", 1)
-	w.grant("here", uploads.Lease{Job: job, Epoch: 1, MaxFiles: 100, MaxBytes: 1000, MaxFileBytes: 900})
+	w.grant("here", sftpserver.Lease{Job: job, Epoch: 1, MaxFiles: 100, MaxBytes: 1000, MaxFileBytes: 900})
 	s := w.sftp("here", key)
 	at := fmt.Sprintf("/%s/1/", job)
 	for i := range 150 { // 64 files may be open at a time
@@ -459,14 +459,14 @@ func TestSealAfterCrash(t *testing.T) {
 	w := newWorld(t)
 	job := w.lease("here", 1)
 	s := w.sftp("here", w.site("here"))
-	var m []uploads.ManifestFile
+	var m []sftpserver.ManifestFile
 	for i := range 4 {
 		b := []byte(fmt.Sprint("file", i))
 		f, err := s.Create(fmt.Sprintf("/%s/1/%d", job, i))
 		check(t, err)
 		_, err = f.Write(b)
 		check(t, errors.Join(err, f.Close()))
-		m = append(m, uploads.ManifestFile{Path: fmt.Sprint(i), Size: int64(len(b)), SHA256: digest(b)})
+		m = append(m, sftpserver.ManifestFile{Path: fmt.Sprint(i), Size: int64(len(b)), SHA256: digest(b)})
 	}
 	w.restart() // before the seal: the hashes are gone
 	check(t, w.uploads.Seal(t.Context(), job, 1, m))
@@ -503,7 +503,7 @@ func TestSealAfterCrash(t *testing.T) {
 func TestSealInMemory(t *testing.T) {
 	w := newWorld(t)
 	job, key, b := w.lease("here", 1), w.site("here"), []byte("small")
-	m := []uploads.ManifestFile{{Path: "a", Size: int64(len(b)), SHA256: digest(b)}}
+	m := []sftpserver.ManifestFile{{Path: "a", Size: int64(len(b)), SHA256: digest(b)}}
 	for range 2 {
 		f, err := w.sftp("here", key).Create("/" + job + "/1/a")
 		check(t, err)
@@ -511,9 +511,9 @@ func TestSealInMemory(t *testing.T) {
 		check(t, errors.Join(err, f.Close(), w.uploads.SealInMemory(t.Context(), job, 1, m)))
 		w.restart()
 		check(t, w.store.Verify(t.Context(), digest(b)))
-		var refused *uploads.SealError
+		var refused *sftpserver.SealError
 		if err := w.uploads.Seal(t.Context(), job, 1, m); !errors.As(err, &refused) ||
-			refused.Problems[0].Kind != uploads.Missing {
+			refused.Problems[0].Kind != sftpserver.Missing {
 			t.Fatalf("a seal after the restart: %v, want the file to be missing", err)
 		}
 	}

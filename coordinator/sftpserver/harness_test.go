@@ -1,4 +1,4 @@
-package uploads_test
+package sftpserver_test
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 
 	"consort/agent/staging"
 	"consort/coordinator/content"
-	"consort/coordinator/uploads"
+	"consort/coordinator/sftpserver"
 	"consort/shared/ids"
 	"consort/shared/testenv"
 )
@@ -36,19 +36,19 @@ type world struct {
 	dir     string
 	host    ssh.Signer
 	store   *content.Store
-	uploads *uploads.Uploads
-	server  *uploads.Server
+	uploads *sftpserver.Uploads
+	server  *sftpserver.Server
 	addr    string
 	stop    func()
 	limits  content.SpaceLimits
 
 	mu     sync.Mutex
 	keys   map[string]string // site by marshalled public key
-	leases map[string]uploads.Lease
+	leases map[string]sftpserver.Lease
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, dir: t.TempDir(), host: newKey(t), keys: map[string]string{}, leases: map[string]uploads.Lease{}}
+	w := &world{t: t, dir: t.TempDir(), host: newKey(t), keys: map[string]string{}, leases: map[string]sftpserver.Lease{}}
 	w.start()
 	t.Cleanup(func() { w.stop() })
 	return w
@@ -64,9 +64,9 @@ func (w *world) start() {
 	store, err := content.Open(content.Config{Dir: w.dir, SpaceLimits: w.limits, Logger: log})
 	check(w.t, err)
 	w.store = store
-	w.uploads, err = uploads.New(store, filepath.Join(w.dir, "incoming"), w, log)
+	w.uploads, err = sftpserver.New(store, filepath.Join(w.dir, "incoming"), w, log)
 	check(w.t, err)
-	w.server, err = uploads.NewServer(uploads.ServerConfig{
+	w.server, err = sftpserver.NewServer(sftpserver.ServerConfig{
 		Uploads: w.uploads, Sites: w, HostKey: w.host, Logger: log,
 		MaxHandles: 64, MaxConnsPerSite: 4, LoginGrace: 5 * time.Second,
 		RecheckLease: time.Nanosecond, // at each write
@@ -104,15 +104,15 @@ func (w *world) SiteByKey(_ context.Context, key ssh.PublicKey) (string, error) 
 	if site := w.keys[string(key.Marshal())]; site != "" {
 		return site, nil
 	}
-	return "", uploads.ErrUnknownKey
+	return "", sftpserver.ErrUnknownKey
 }
 
-func (w *world) UploadLease(_ context.Context, site, job string, epoch uint64) (uploads.Lease, error) {
+func (w *world) UploadLease(_ context.Context, site, job string, epoch uint64) (sftpserver.Lease, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l, ok := w.leases[site+"/"+job+"/"+strconv.FormatUint(epoch, 10)]
 	if !ok {
-		return uploads.Lease{}, uploads.ErrNoLease
+		return sftpserver.Lease{}, sftpserver.ErrNoLease
 	}
 	return l, nil
 }
@@ -129,11 +129,11 @@ func (w *world) site(name string) ssh.Signer {
 // lease gives a site a new attempt.
 func (w *world) lease(site string, epoch uint64) string {
 	job := ids.NewJob(time.Now())
-	w.grant(site, uploads.Lease{Job: job, Epoch: epoch, MaxFiles: 10000, MaxBytes: 4 << 30, MaxFileBytes: 2 << 30})
+	w.grant(site, sftpserver.Lease{Job: job, Epoch: epoch, MaxFiles: 10000, MaxBytes: 4 << 30, MaxFileBytes: 2 << 30})
 	return job
 }
 
-func (w *world) grant(site string, l uploads.Lease) {
+func (w *world) grant(site string, l sftpserver.Lease) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.leases[fmt.Sprintf("%s/%s/%d", site, l.Job, l.Epoch)] = l
@@ -169,10 +169,10 @@ func (w *world) seal(job string, epoch uint64, m []staging.ManifestFile) error {
 	return w.uploads.Seal(context.Background(), job, epoch, manifest(m))
 }
 
-func manifest(m []staging.ManifestFile) []uploads.ManifestFile {
-	out := make([]uploads.ManifestFile, len(m))
+func manifest(m []staging.ManifestFile) []sftpserver.ManifestFile {
+	out := make([]sftpserver.ManifestFile, len(m))
 	for i, f := range m {
-		out[i] = uploads.ManifestFile(f)
+		out[i] = sftpserver.ManifestFile(f)
 	}
 	return out
 }

@@ -1,4 +1,4 @@
-// Package uploads receives the outputs of attempts over SFTP, and moves them into the content store when they are
+// Package sftpserver receives the outputs of attempts over SFTP, and moves them into the content store when they are
 // sealed.
 //
 //	server.go       the SFTP server: login and connections; connections.go has their limits
@@ -11,7 +11,7 @@
 //
 //	<dir>/<job>/<epoch>/…     uploads of one attempt; the root of its SFTP session
 //	<dir>/<job>/<epoch>.seal  manifest of a sealed attempt; see also SealInMemory
-package uploads
+package sftpserver
 
 import (
 	"context"
