@@ -38,7 +38,6 @@ import (
 	"consort/coordinator/pki"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
-	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/shape"
@@ -47,6 +46,7 @@ import (
 	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 	"consort/shared/siteapi"
@@ -102,7 +102,7 @@ type Server struct {
 	attempts    *attempts.Service
 	live        *attempts.LiveLogs
 	progress    *attempts.Progress
-	resumable   *resumable.Service
+	resumable   *uploads.Service
 	jobs        *jobs.Service
 	sweeps      *sweeps.Service
 	changes     scheduler.Changes
@@ -304,7 +304,7 @@ func (s *Server) buildServices(context.Context) error {
 func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 	s.live = attempts.NewLiveLogs(s.hub, s.cfg.WallClock)
 	s.progress = attempts.NewProgress(s.hub, s.state.Active)
-	s.resumable = resumable.New(resumable.Config{
+	s.resumable = uploads.New(uploads.Config{
 		Node: s.identity.Node, Log: s.log, State: s.state, Disk: s.files, Guard: guard, Replica: s.replica, Port: s.port,
 		MaxSize: s.cfg.Files.maxUpload(), HasBucket: s.cfg.Files.S3 != nil, Key: s.secret.Key("ids of uploads"),
 		WallClock: s.cfg.WallClock, Logger: s.cfg.Logger.With("part", "resumable"),

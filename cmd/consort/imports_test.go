@@ -78,7 +78,7 @@ var layers = [][]string{
 	{"coordinator/attempts", "coordinator/datalink"},
 	// accounts changes what auth reads.
 	{"coordinator/accounts", "coordinator/sites", "coordinator/definitions", "coordinator/shape",
-		"coordinator/notify", "coordinator/cluster", "coordinator/backup", "coordinator/resumable", "coordinator/usage"},
+		"coordinator/notify", "coordinator/cluster", "coordinator/backup", "coordinator/uploads", "coordinator/usage"},
 	{"coordinator/sftpserver", "coordinator/auth", "coordinator/openid"},
 	{"coordinator/filestore/local", "coordinator/filestore/s3"},
 	{"coordinator/filestore"},

@@ -18,8 +18,8 @@ import (
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
-	"consort/coordinator/resumable"
 	"consort/coordinator/state"
+	"consort/coordinator/uploads"
 	"consort/coordinator/watch"
 )
 
@@ -59,7 +59,7 @@ type Config struct {
 	State       State
 	Accounts    *state.Accounts
 	Files       Files
-	Resumable   *resumable.Service
+	Resumable   *uploads.Service
 	Live        *attempts.LiveLogs
 	Progress    *attempts.Progress
 	Definitions *definitions.Service

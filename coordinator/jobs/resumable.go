@@ -12,7 +12,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
-	"consort/coordinator/resumable"
+	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/userapi"
 )
@@ -49,7 +49,7 @@ func (s *Service) takeUploads(
 				continue
 			}
 			file, err := s.Uploads(p).Take(ctx, m[1])
-			if errors.Is(err, resumable.ErrNotFound) || errors.Is(err, command.ErrInvalid) {
+			if errors.Is(err, uploads.ErrNotFound) || errors.Is(err, command.ErrInvalid) {
 				return r, invalidInput(name, "%s", strings.TrimPrefix(err.Error(), command.ErrInvalid.Error()+": "))
 			} else if err != nil {
 				return r, err

@@ -21,11 +21,11 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
-	"consort/coordinator/resumable"
 	"consort/coordinator/sftpserver"
 	"consort/coordinator/sites"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/uploads"
 	"consort/shared/definition"
 	"consort/shared/meter"
 	"consort/shared/siteapi"
@@ -103,12 +103,12 @@ var rules = []rule{
 	{jobs.ErrOnItsWay, http.StatusServiceUnavailable, userapi.CodeOnItsWay},
 	{jobs.ErrAtSite, http.StatusConflict, "conflict"},
 	{jobs.ErrLost, http.StatusGone, "lost"},
-	{resumable.ErrNotFound, http.StatusNotFound, "not-found"},
-	{resumable.ErrOffset, http.StatusConflict, "conflict"},
-	{resumable.ErrLocked, http.StatusLocked, "locked"},
-	{resumable.ErrChecksum, statusChecksumMismatch, "wrong-checksum"},
-	{resumable.ErrAway, http.StatusServiceUnavailable, "upload-away"},
-	{resumable.ErrLevel, http.StatusBadRequest, "feature-level"},
+	{uploads.ErrNotFound, http.StatusNotFound, "not-found"},
+	{uploads.ErrOffset, http.StatusConflict, "conflict"},
+	{uploads.ErrLocked, http.StatusLocked, "locked"},
+	{uploads.ErrChecksum, statusChecksumMismatch, "wrong-checksum"},
+	{uploads.ErrAway, http.StatusServiceUnavailable, "upload-away"},
+	{uploads.ErrLevel, http.StatusBadRequest, "feature-level"},
 	{jobs.ErrMissing, http.StatusForbidden, "missing-parameters"},
 	{command.ErrIllegalPhase, http.StatusForbidden, "illegal-phase"},
 	{command.ErrOverLimit, http.StatusForbidden, "over-limit"}, // 429 would make clients repeat the request

@@ -26,11 +26,11 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
 	"consort/coordinator/provenance"
-	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
 )
@@ -44,7 +44,7 @@ const (
 // Config has the services that the handlers use.
 type Config struct {
 	Jobs        *jobs.Service
-	Uploads     *resumable.Service
+	Uploads     *uploads.Service
 	Sweeps      *sweeps.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service

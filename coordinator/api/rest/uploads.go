@@ -12,7 +12,7 @@ import (
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/route"
 	"consort/coordinator/jobs"
-	"consort/coordinator/resumable"
+	"consort/coordinator/uploads"
 	"consort/shared/userapi"
 )
 
@@ -76,7 +76,7 @@ func tus(handle fiber.Handler) fiber.Handler {
 
 func (h *Handlers) describeUploads(c *fiber.Ctx) error {
 	c.Set("Tus-Extension", tusExtensions)
-	c.Set("Tus-Checksum-Algorithm", resumable.Algorithms)
+	c.Set("Tus-Checksum-Algorithm", uploads.Algorithms)
 	c.Set("Tus-Max-Size", strconv.FormatInt(h.Uploads.MaxSize(), 10))
 	return sendSaved(c, false, nil)
 }
@@ -141,13 +141,13 @@ func (h *Handlers) continueUpload(c *fiber.Ctx) error {
 	return sendSaved(c, false, err)
 }
 
-func (h *Handlers) appendPiece(c *fiber.Ctx, id string, offset int64) (*resumable.Upload, error) {
+func (h *Handlers) appendPiece(c *fiber.Ctx, id string, offset int64) (*uploads.Upload, error) {
 	body, err := request.Body(c, 0)
 	if err != nil {
 		return nil, err
 	}
 	conn := c.Context().Conn()
-	return h.Uploads.Append(request.Context(c), request.Principal(c), id, resumable.Piece{
+	return h.Uploads.Append(request.Context(c), request.Principal(c), id, uploads.Piece{
 		Offset: offset, Body: body, Checksum: c.Get("Upload-Checksum"), Interrupt: func() { request.CloseNow(conn) },
 	})
 }
@@ -157,7 +157,7 @@ func (h *Handlers) getUpload(c *fiber.Ctx) error {
 	if err != nil {
 		return err
 	}
-	var u *resumable.Upload
+	var u *uploads.Upload
 	if ctx, p := request.Context(c), request.Principal(c); c.Method() == fiber.MethodHead {
 		u, err = h.Uploads.Resume(ctx, p, c.Params("id"))
 	} else {
@@ -211,13 +211,13 @@ func (h *Handlers) listUploads(c *fiber.Ctx) error {
 	return c.JSON(list)
 }
 
-func setProgress(c *fiber.Ctx, u *resumable.Upload) {
+func setProgress(c *fiber.Ctx, u *uploads.Upload) {
 	c.Set(userapi.UploadOffsetHeader, strconv.FormatInt(u.Offset, 10))
 	c.Set(userapi.UploadLengthHeader, strconv.FormatInt(u.Size, 10))
 	c.Set("Upload-Expires", timeOf(u.ExpiresUs).UTC().Format(http.TimeFormat))
 }
 
-func uploadView(u *resumable.Upload) userapi.ResumableUpload {
+func uploadView(u *uploads.Upload) userapi.ResumableUpload {
 	view := userapi.ResumableUpload{
 		ID: u.Id, State: userapi.UploadReceiving, FileName: u.Described.FileName, Size: u.Size, Offset: u.Offset,
 		SHA256: u.Sha256, Problem: u.Problem, Created: timeOf(u.CreatedUs), Expires: timeOf(u.ExpiresUs),

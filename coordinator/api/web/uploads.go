@@ -10,7 +10,7 @@ import (
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
 	"consort/coordinator/auth"
-	"consort/coordinator/resumable"
+	"consort/coordinator/uploads"
 )
 
 const shownUploads = 20
@@ -59,7 +59,7 @@ func (h *Handlers) postDeleteUpload(c *fiber.Ctx) error {
 		return err
 	}
 	err := h.Uploads.Delete(request.Context(c), request.Principal(c), id)
-	if err != nil && !errors.Is(err, resumable.ErrNotFound) {
+	if err != nil && !errors.Is(err, uploads.ErrNotFound) {
 		return err
 	}
 	return page.SeeOther(c, page.Path(c, "account"))

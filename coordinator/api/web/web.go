@@ -37,9 +37,9 @@ import (
 	"consort/coordinator/definitions"
 	"consort/coordinator/jobs"
 	"consort/coordinator/openid"
-	"consort/coordinator/resumable"
 	"consort/coordinator/scheduler"
 	"consort/coordinator/sites"
+	"consort/coordinator/uploads"
 	"consort/shared/userapi"
 )
 
@@ -51,7 +51,7 @@ type Config struct {
 	Accounts    *accounts.Service
 	Credentials *credentials.Service
 	Jobs        *jobs.Service
-	Uploads     *resumable.Service
+	Uploads     *uploads.Service
 	Definitions *definitions.Service
 	Sites       *sites.Service
 	Scheduler   *scheduler.Scheduler

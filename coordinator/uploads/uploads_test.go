@@ -1,4 +1,4 @@
-package resumable_test
+package uploads_test
 
 import (
 	"bytes"

@@ -1,10 +1,10 @@
-package resumable_test
+package uploads_test
 
 import (
 	"testing"
 	"unicode/utf8"
 
-	"consort/coordinator/resumable"
+	"consort/coordinator/uploads"
 )
 
 func FuzzMetadata(f *testing.F) {
@@ -12,7 +12,7 @@ func FuzzMetadata(f *testing.F) {
 		f.Add(header)
 	}
 	f.Fuzz(func(t *testing.T, header string) {
-		m, err := resumable.ParseMetadata(header)
+		m, err := uploads.ParseMetadata(header)
 		if err == nil && (!utf8.ValidString(m.FileName) || m.SHA256 != "" && len(m.SHA256) != 64) {
 			t.Errorf("%q is accepted as %+v; want a name in UTF-8, and a whole SHA-256 or none", header, m)
 		}
