@@ -10,12 +10,12 @@ import (
 
 	"consort/coordinator/agentfile"
 	"consort/coordinator/api"
+	"consort/coordinator/api/jsonapi"
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/opus"
 	"consort/coordinator/api/programs"
 	apiprov "consort/coordinator/api/prov"
 	"consort/coordinator/api/provformat"
-	"consort/coordinator/api/rest"
 	apisites "consort/coordinator/api/sites"
 	"consort/coordinator/api/uws"
 	"consort/coordinator/api/web"
@@ -66,7 +66,7 @@ func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *liv
 	return []api.RouteGroup{
 		uws.New(lists),
 		opus.New(opus.Config{UWS: lists, ProvSAP: provSAP, URL: s.cfg.OpusURL}),
-		rest.New(rest.Config{
+		jsonapi.New(jsonapi.Config{
 			Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler, Provenance: records,
 			Crates: crates, Accounts: s.accounts, Notices: s.notices, Nodes: s.nodes, Backups: s.backups(guard),
 			Version: s.cfg.Version, Cluster: s.cluster, Program: program, Sweeps: s.sweeps, Usage: s.usage,

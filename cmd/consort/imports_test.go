@@ -329,7 +329,7 @@ func TestImportRules(t *testing.T) {
 		{jobs, "consort/coordinator/provenance", "imports go down"},
 		{jobs, "consort/coordinator", "imports go down"},
 		{api + "/uws", api, "imports go down"},
-		{api + "/uws", api + "/rest", "imports go down"},
+		{api + "/uws", api + "/jsonapi", "imports go down"},
 		{api + "/httperror", api + "/request", "imports go down"},
 		{"consort/coordinator/novel", state, "has no layer"},
 		{"consort/agent", "html/template", "login nodes"},

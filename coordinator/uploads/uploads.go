@@ -1,5 +1,5 @@
 // Package uploads receives large files of users in pieces, so that a transfer continues after any interruption. The
-// routes in package api/rest speak the tus protocol for it. Package sftpserver receives the files of sites.
+// routes in package api/jsonapi speak the tus protocol for it. Package sftpserver receives the files of sites.
 //
 // The state has a record of each upload, for its owner's space. The bytes are on the disk of one node until all have
 // arrived, and other nodes relay requests to that node. Then the file is made safe, and jobs can take it as an input.

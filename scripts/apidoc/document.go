@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"consort/coordinator/api/rest"
+	"consort/coordinator/api/jsonapi"
 	"consort/coordinator/api/route"
 	"consort/shared/userapi"
 )
@@ -61,7 +61,7 @@ func templateOf(r *route.Route) string { return pathParameter.ReplaceAllString(r
 
 func pathParameters(r *route.Route) (all []route.Parameter) {
 	for _, m := range pathParameter.FindAllStringSubmatch(r.Path, -1) {
-		all = append(all, route.Text(m[2], rest.PathParameters[m[0]]).Required())
+		all = append(all, route.Text(m[2], jsonapi.PathParameters[m[0]]).Required())
 	}
 	return all
 }
@@ -71,7 +71,7 @@ func checkPaths(groups []route.Group) error {
 		for _, r := range g.Routes {
 			for _, p := range pathParameters(r) {
 				if p.About == "" {
-					return fmt.Errorf("%s: rest.PathParameters does not describe %s", r.Path, p.Name)
+					return fmt.Errorf("%s: jsonapi.PathParameters does not describe %s", r.Path, p.Name)
 				}
 			}
 		}

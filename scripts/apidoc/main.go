@@ -12,7 +12,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"consort/coordinator/api/rest"
+	"consort/coordinator/api/jsonapi"
 )
 
 func main() {
@@ -30,7 +30,7 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	groups := rest.New(rest.Config{}).Routes()
+	groups := jsonapi.New(jsonapi.Config{}).Routes()
 	if err := checkPaths(groups); err != nil {
 		return err
 	}

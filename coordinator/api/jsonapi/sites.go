@@ -1,0 +1,99 @@
+package jsonapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
+	"consort/coordinator/sites"
+	"consort/coordinator/state"
+	"consort/shared/userapi"
+)
+
+func (h *Handlers) siteRoutes() []*route.Route {
+	return []*route.Route{
+		route.New("GET /sites", "listSites", h.listSites, "List the sites").Gives(userapi.SiteList{}),
+		route.New("POST /sites", "addSite", h.addSite, "Invite a site").
+			Takes(userapi.AddSite{}).Creates(userapi.Invitation{}),
+		route.New("DELETE /sites/:name", "revokeSite", h.revokeSite, "Revoke a site").GivesNothing(),
+		route.New("PUT /closed", "setClosed", h.setClosed, "Drain a site or close a definition, or end that").
+			Takes(userapi.Closed{}).GivesNothing(),
+	}
+}
+
+func (h *Handlers) listSites(c *fiber.Ctx) error {
+	all, err := h.Sites.List(request.Context(c), request.Principal(c))
+	if err != nil {
+		return err
+	}
+	list := userapi.SiteList{Sites: []userapi.Site{}}
+	for _, site := range all {
+		view := h.siteView(site)
+		if h.Sites.CountsJobs(request.Principal(c)) {
+			view.Running = new(h.Sites.Status(site.Name).OpenAttempts)
+		}
+		if site.RevokedUs == 0 && h.Sites.SeesWeaknesses(request.Principal(c), site.Name) {
+			now := h.Sites.Status(site.Name)
+			view.Unprotected, view.SuspectedNodes = clipMessage(now.Unprotected), now.SuspectedNodes()
+		}
+		if h.Sites.Shows(request.Principal(c), site) {
+			view.Downtimes = h.SiteStatus.Downtimes(site)
+		}
+		list.Sites = append(list.Sites, view)
+	}
+	return c.JSON(list)
+}
+
+// maxProblem is the maximum length in bytes of a site's message.
+const maxProblem = 1000
+
+func clipMessage(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")
+}
+
+func (h *Handlers) siteView(r *state.Site) userapi.Site {
+	now := h.Sites.Status(r.Name)
+	site := userapi.Site{
+		Name: r.Name, Title: r.Title, Added: timeOf(r.AddedUs), Batch: now.Batch, Version: now.Version,
+		Slots: now.Total.Slots, Free: now.Free.Slots, LastSeen: now.LastSeen, Tags: now.Tags, Closed: r.ClosedText(),
+	}
+	if site.State = sites.StateWord(r, now); site.State == "online" {
+		site.Problem = clipMessage(now.Problem)
+		for _, text := range now.BlockedRules {
+			site.BlockedRules = append(site.BlockedRules, clipMessage(text))
+		}
+	}
+	return site
+}
+
+func (h *Handlers) addSite(c *fiber.Ctx) error {
+	var r userapi.AddSite
+	if err := request.JSON(c, maxBody, &r); err != nil {
+		return err
+	}
+	token, expires, err := h.Sites.Add(request.Context(c), request.Principal(c), r.Name, r.Title)
+	if err != nil {
+		return err
+	}
+
+	invitation := userapi.Invitation{Site: r.Name, Token: token, Expires: expires.UTC()}
+	if err := h.addCommand(c, &invitation); err != nil {
+		return err
+	}
+	c.Set(fiber.HeaderCacheControl, "no-store")
+	return c.Status(http.StatusCreated).JSON(invitation)
+}
+
+func (h *Handlers) revokeSite(c *fiber.Ctx) error {
+	name, err := request.Param(c, "name")
+	if err != nil {
+		return err
+	}
+	if err := h.Sites.Revoke(request.Context(c), request.Principal(c), name); err != nil {
+		return err
+	}
+	return c.SendStatus(http.StatusNoContent)
+}

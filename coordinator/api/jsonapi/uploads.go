@@ -1,0 +1,231 @@
+package jsonapi
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/gofiber/fiber/v2"
+
+	"consort/coordinator/api/httperror"
+	"consort/coordinator/api/request"
+	"consort/coordinator/api/route"
+	"consort/coordinator/jobs"
+	"consort/coordinator/uploads"
+	"consort/shared/userapi"
+)
+
+// The routes of this file are a server of tus 1.0.0, https://tus.io/protocols/resumable-upload.
+
+const (
+	tusExtensions  = "creation,creation-with-upload,expiration,checksum,termination"
+	methodOverride = "X-HTTP-Method-Override"
+)
+
+func (h *Handlers) uploadRoutes() []*route.Route {
+	offset := route.Integer(userapi.UploadOffsetHeader, "bytes that have arrived")
+	progress := []route.Parameter{offset, route.Text("Upload-Expires", "when the upload is removed, unless it continues")}
+	location := route.Text(fiber.HeaderLocation, "address of the upload")
+	return []*route.Route{
+		route.New("OPTIONS /uploads", "describeUploads", tus(h.describeUploads), "Ask what the server supports of tus").
+			Answer(route.Answer{Status: http.StatusNoContent, Headers: []route.Parameter{
+				route.Text("Tus-Extension", "the supported extensions"), route.Integer("Tus-Max-Size", "bytes of one file"),
+			}}),
+		route.New("POST /uploads", "beginUpload", tus(h.beginUpload), "Begin an upload that can be resumed").
+			Note("Your space and the free disk space are checked first. With the key of an upload that still exists, the " +
+				"answer is that upload; read it to learn its offset.").
+			Header(route.Integer(userapi.UploadLengthHeader, "bytes of the file").Required()).
+			Header(route.Text(userapi.UploadMetadataHeader, "filename, filetype and sha256, with their values in Base64")).
+			Header(keyHeader).
+			Answer(route.Answer{Status: http.StatusCreated, JSON: userapi.ResumableUpload{}, Headers: []route.Parameter{location}}),
+		route.New("GET /uploads", "listUploads", h.listUploads, "List your uploads that no job has taken").
+			With(byCursor, byLimit).Gives(userapi.UploadList{}),
+		route.New("GET /uploads/:id", "getUpload", tus(h.getUpload), "Read an upload").
+			Note("Clients of tus use HEAD.").
+			With(route.Integer("wait", "if it is being stored: answer when it is complete, or after so many seconds, at most 20")).
+			Answer(route.Answer{Status: http.StatusOK, JSON: userapi.ResumableUpload{}, Headers: progress}),
+		route.New("PATCH /uploads/:id", "continueUpload", tus(h.continueUpload), "Send the next bytes of an upload").
+			Note("If the connection breaks, the bytes that have arrived are kept, unless the request has a checksum.").
+			Header(offset.Required()).
+			Header(route.Text("Upload-Checksum", "sha256 or sha1, a blank, and that hash of the body in Base64")).
+			TakesFiles(route.PieceOfFile).Answer(route.Answer{Status: http.StatusNoContent, Headers: progress}),
+		route.New("POST /uploads/:id", "overrideUploadMethod", tus(h.overrideUploadMethod),
+			"Continue or delete an upload, for clients without PATCH or DELETE").
+			Header(route.Text(methodOverride, "PATCH or DELETE").Required()).GivesNothing(),
+		route.New("DELETE /uploads/:id", "deleteUpload", tus(h.deleteUpload), "Delete an upload").
+			Note("Jobs keep their file.").GivesNothing(),
+	}
+}
+
+// tus adds what all requests of the protocol have. A request without a version is accepted, so that curl is easy to use.
+func tus(handle fiber.Handler) fiber.Handler {
+	return func(c *fiber.Ctx) error {
+		c.Set(userapi.TusHeader, userapi.TusVersion)
+		c.Set("Tus-Version", userapi.TusVersion)
+		c.Set(fiber.HeaderCacheControl, "no-store")
+		if c.Get(userapi.TusHeader, userapi.TusVersion) != userapi.TusVersion && c.Method() != fiber.MethodOptions {
+			return &httperror.Error{
+				Status: http.StatusPreconditionFailed, Code: "invalid",
+				Message: "unsupported version of tus; supported: " + userapi.TusVersion,
+			}
+		}
+		return handle(c)
+	}
+}
+
+func (h *Handlers) describeUploads(c *fiber.Ctx) error {
+	c.Set("Tus-Extension", tusExtensions)
+	c.Set("Tus-Checksum-Algorithm", uploads.Algorithms)
+	c.Set("Tus-Max-Size", strconv.FormatInt(h.Uploads.MaxSize(), 10))
+	return sendSaved(c, false, nil)
+}
+
+func byteCount(c *fiber.Ctx, header string) (int64, error) {
+	n, err := strconv.ParseUint(c.Get(header), 10, 63)
+	if err != nil {
+		return 0, httperror.BadRequest("the header " + header + " must have a number of bytes")
+	}
+	return int64(n), nil
+}
+
+func hasPiece(c *fiber.Ctx) bool {
+	return jobs.MediaType(c.Get(fiber.HeaderContentType)) == userapi.PieceType
+}
+
+func (h *Handlers) beginUpload(c *fiber.Ctx) error {
+	size, err := byteCount(c, userapi.UploadLengthHeader)
+	if err != nil {
+		return err
+	}
+	key, err := request.IdempotencyKey(c)
+	if err != nil {
+		return err
+	}
+	if request.Length(c) > 0 && !hasPiece(c) {
+		return notAPiece()
+	}
+	u, err := h.Uploads.Begin(request.Context(c), request.Principal(c), key, size, c.Get(userapi.UploadMetadataHeader))
+	if err != nil {
+		return err
+	}
+	c.Location(request.Base(c) + userapi.APIPrefix + request.EscapePath("uploads", u.Id))
+	if hasPiece(c) {
+		if u, err = h.appendPiece(c, u.Id, 0); err != nil {
+			return err
+		}
+	}
+	setProgress(c, u)
+	return c.Status(http.StatusCreated).JSON(uploadView(u))
+}
+
+func notAPiece() error {
+	return &httperror.Error{
+		Status: http.StatusUnsupportedMediaType, Code: "unsupported-media-type",
+		Message: "send the bytes of an upload as " + userapi.PieceType,
+	}
+}
+
+func (h *Handlers) continueUpload(c *fiber.Ctx) error {
+	if !hasPiece(c) {
+		return notAPiece()
+	}
+	offset, err := byteCount(c, userapi.UploadOffsetHeader)
+	if err != nil {
+		return err
+	}
+	u, err := h.appendPiece(c, c.Params("id"), offset)
+	if err == nil {
+		setProgress(c, u)
+	}
+	return sendSaved(c, false, err)
+}
+
+func (h *Handlers) appendPiece(c *fiber.Ctx, id string, offset int64) (*uploads.Upload, error) {
+	body, err := request.Body(c, 0)
+	if err != nil {
+		return nil, err
+	}
+	conn := c.Context().Conn()
+	return h.Uploads.Append(request.Context(c), request.Principal(c), id, uploads.Piece{
+		Offset: offset, Body: body, Checksum: c.Get("Upload-Checksum"), Interrupt: func() { request.CloseNow(conn) },
+	})
+}
+
+func (h *Handlers) getUpload(c *fiber.Ctx) error {
+	_, wait, err := queryWait(c)
+	if err != nil {
+		return err
+	}
+	var u *uploads.Upload
+	if ctx, p := request.Context(c), request.Principal(c); c.Method() == fiber.MethodHead {
+		u, err = h.Uploads.Resume(ctx, p, c.Params("id"))
+	} else {
+		u, err = h.Uploads.Get(ctx, p, c.Params("id"), wait)
+	}
+	if err != nil {
+		return err
+	}
+	setProgress(c, u)
+	if u.Metadata != "" {
+		c.Set(userapi.UploadMetadataHeader, u.Metadata)
+	}
+	return c.JSON(uploadView(u))
+}
+
+func (h *Handlers) deleteUpload(c *fiber.Ctx) error {
+	return sendSaved(c, false, h.Uploads.Delete(request.Context(c), request.Principal(c), c.Params("id")))
+}
+
+func (h *Handlers) overrideUploadMethod(c *fiber.Ctx) error {
+	switch strings.ToUpper(c.Get(methodOverride)) {
+	case fiber.MethodPatch:
+		return h.continueUpload(c)
+	case fiber.MethodDelete:
+		return h.deleteUpload(c)
+	}
+	return httperror.BadRequest("a POST to an upload needs " + methodOverride + " with PATCH or DELETE")
+}
+
+func (h *Handlers) listUploads(c *fiber.Ctx) error {
+	after, err := queryValue(c, "cursor")
+	if err != nil {
+		return err
+	}
+	asked, err := queryNumber(c, "limit", maxLimit)
+	if err != nil {
+		return err
+	}
+	limit := cmp.Or(int(asked), defaultLimit)
+	found, err := h.Uploads.List(request.Context(c), request.Principal(c), after, limit+1)
+	if err != nil {
+		return err
+	}
+	list := userapi.UploadList{Uploads: []userapi.ResumableUpload{}}
+	if len(found) > limit {
+		found, list.Next = found[:limit], found[limit-1].Id
+	}
+	for _, u := range found {
+		list.Uploads = append(list.Uploads, uploadView(u))
+	}
+	return c.JSON(list)
+}
+
+func setProgress(c *fiber.Ctx, u *uploads.Upload) {
+	c.Set(userapi.UploadOffsetHeader, strconv.FormatInt(u.Offset, 10))
+	c.Set(userapi.UploadLengthHeader, strconv.FormatInt(u.Size, 10))
+	c.Set("Upload-Expires", timeOf(u.ExpiresUs).UTC().Format(http.TimeFormat))
+}
+
+func uploadView(u *uploads.Upload) userapi.ResumableUpload {
+	view := userapi.ResumableUpload{
+		ID: u.Id, State: userapi.UploadReceiving, FileName: u.Described.FileName, Size: u.Size, Offset: u.Offset,
+		SHA256: u.Sha256, Problem: u.Problem, Created: timeOf(u.CreatedUs), Expires: timeOf(u.ExpiresUs),
+	}
+	if u.IsFinished() {
+		view.State = userapi.UploadComplete
+	} else if u.Offset == u.Size {
+		view.State = userapi.UploadStoring
+	}
+	return view
+}
