@@ -43,9 +43,9 @@ import (
 	"consort/coordinator/shape"
 	"consort/coordinator/sites"
 	"consort/coordinator/sitestatus"
-	"consort/coordinator/sitetests"
 	"consort/coordinator/state"
 	"consort/coordinator/sweeps"
+	"consort/coordinator/testjobs"
 	"consort/coordinator/uploads"
 	"consort/coordinator/usage"
 	"consort/coordinator/watch"
@@ -109,7 +109,7 @@ type Server struct {
 	chains      jobs.Chains
 	scheduler   *scheduler.Scheduler
 	housekeeper *housekeeping.Housekeeper
-	tester      *sitetests.Tester
+	tester      *testjobs.Tester
 	Provenance  *provenance.Service // exported for its tests
 	leading     leaderWork
 
@@ -354,7 +354,7 @@ func (s *Server) buildLeaderWork(guard *auth.Guard) {
 		Sites: s.sites,
 	})
 	s.scheduler.Share(s.replica)
-	s.tester = sitetests.New(sitetests.Config{
+	s.tester = testjobs.New(testjobs.Config{
 		Log: s.log, State: s.state, Jobs: s.jobs, Definitions: s.definitions, Sites: s.sites, Scheduler: s.scheduler,
 		Hub: s.hub, Logger: s.cfg.Logger.With("part", "tests"), Now: s.log.now, Guard: guard,
 	})

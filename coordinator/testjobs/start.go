@@ -1,4 +1,4 @@
-package sitetests
+package testjobs
 
 import (
 	"context"

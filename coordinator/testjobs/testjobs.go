@@ -1,8 +1,8 @@
-// Package sitetests runs the tests of definitions at the sites that agree to it, on the leader.
+// Package testjobs runs the tests of definitions at the sites that agree to it, on the leader.
 //
 // A test is an ordinary job of siteapi.TestOwner that only one site may run. The package keeps nothing itself: the runs
 // and their outcomes are in the state, where the scheduler and package sitestatus read them.
-package sitetests
+package testjobs
 
 import (
 	"context"
