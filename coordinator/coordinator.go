@@ -29,9 +29,9 @@ import (
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
 	"consort/coordinator/filestore"
+	"consort/coordinator/gossip"
 	"consort/coordinator/housekeeping"
 	"consort/coordinator/jobs"
-	"consort/coordinator/member"
 	"consort/coordinator/notify"
 	"consort/coordinator/openid"
 	"consort/coordinator/peer"
@@ -85,7 +85,7 @@ type Server struct {
 	port          *peer.Port
 	replica       *replica.Replica
 	log           *replicatedLog
-	gossip        *member.Gossip      // nil without cluster.peer
+	gossip        *gossip.Gossip      // nil without cluster.peer
 	invitation    *cluster.Invitation // nil without Config.Join
 	hashes        cluster.Hashes
 	fileHints     filestore.Hints

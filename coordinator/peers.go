@@ -14,7 +14,7 @@ import (
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
-	"consort/coordinator/member"
+	"consort/coordinator/gossip"
 	"consort/coordinator/peer"
 	"consort/shared/atomicfile"
 )
@@ -68,7 +68,7 @@ func (s *Server) startGossip(context.Context) (err error) {
 	if s.cfg.Cluster.Peer == "" {
 		return nil
 	}
-	s.gossip, err = member.Start(member.Config{
+	s.gossip, err = gossip.Start(gossip.Config{
 		Cluster: s.identity.Cluster, Node: s.identity.Node, Port: s.port, Key: s.secret.Key("gossip"),
 		Expected: s.expectedAddresses, Logger: s.cfg.Logger.With("part", "gossip"),
 	})

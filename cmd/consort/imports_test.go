@@ -83,7 +83,7 @@ var layers = [][]string{
 	{"coordinator/filestore/local", "coordinator/filestore/s3"},
 	{"coordinator/filestore"},
 	{"coordinator/content"},
-	{"coordinator/replica", "coordinator/member"},
+	{"coordinator/replica", "coordinator/gossip"},
 	{"coordinator/state"},
 	{"coordinator/command"},
 	{"coordinator/peer", "coordinator/watch", "coordinator/pki", "coordinator/agentfile", "coordinator/state/badgerfiles",

@@ -1,8 +1,8 @@
-// Package member finds the current addresses of the nodes of a cluster, by the gossip of memberlist. So nodes reach one
+// Package gossip finds the current addresses of the nodes of a cluster, by the gossip of memberlist. So nodes reach one
 // that has moved, also while the cluster has no leader who could record that.
 //
 // No decision depends on it. An address is only a place to try: certificates and Raft decide who belongs to the cluster.
-package member
+package gossip
 
 import (
 	"context"
