@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api"
 	"consort/coordinator/api/jsonapi"
 	"consort/coordinator/api/live"
@@ -32,6 +31,7 @@ import (
 	"consort/coordinator/auth"
 	"consort/coordinator/backup"
 	"consort/coordinator/credentials"
+	"consort/coordinator/downloads"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
@@ -40,18 +40,18 @@ import (
 // routes returns the routes of all APIs and pages.
 func (s *Server) routes(guard *auth.Guard) ([]api.RouteGroup, error) {
 	feeds := live.New(s.hub)
-	finder := agentfile.NewFinder(s.cfg.AgentProgram, s.cfg.Version)
-	downloads, err := programs.New(finder, s.cfg.Version)
+	finder := downloads.NewFinder(s.cfg.AgentProgram, s.cfg.Version)
+	offered, err := programs.New(finder, s.cfg.Version)
 	if err != nil {
 		return nil, fmt.Errorf("page of the programs: %w", err)
 	}
 	pages, err := s.pages(guard, feeds)
-	return slices.Concat(s.apis(guard, s.Provenance, feeds, finder), pages, []api.RouteGroup{downloads}), err
+	return slices.Concat(s.apis(guard, s.Provenance, feeds, finder), pages, []api.RouteGroup{offered}), err
 }
 
 // apis returns the routes for programs.
 func (s *Server) apis(guard *auth.Guard, records *provenance.Service, feeds *live.Feeds,
-	program *agentfile.Finder) []api.RouteGroup {
+	program *downloads.Finder) []api.RouteGroup {
 	authority := func() string {
 		_, authority := s.cluster()
 		return authority

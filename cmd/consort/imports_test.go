@@ -86,7 +86,7 @@ var layers = [][]string{
 	{"coordinator/replica", "coordinator/gossip"},
 	{"coordinator/state"},
 	{"coordinator/command"},
-	{"coordinator/peer", "coordinator/watch", "coordinator/pki", "coordinator/agentfile", "coordinator/state/badgerfiles",
+	{"coordinator/peer", "coordinator/watch", "coordinator/pki", "coordinator/downloads", "coordinator/state/badgerfiles",
 		"coordinator/state/scan", "coordinator/preview", "coordinator/openid/openidtest"},
 }
 

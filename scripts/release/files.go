@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 )
 
 // file is an entry of an archive or a package. Its path has slashes, and none at the start.
@@ -68,7 +68,7 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 		plain("lib/systemd/system/"+name+".service", unit),
 		plain("share/doc/"+name+"/copyright", r.licences),
 	}, r.help[name]...)
-	if name == agentfile.AgentName {
+	if name == downloads.AgentName {
 		return files, nil
 	}
 
@@ -86,11 +86,11 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 // offeredFiles returns what a coordinator offers on its page "Get the programs".
 func (r *release) offeredFiles(coordinator program) []file {
 	files := []file{
-		plain(agentfile.VersionFile, []byte(r.version.program+"\n")),
-		plain(agentfile.LicencesFile, r.licences),
+		plain(downloads.VersionFile, []byte(r.version.program+"\n")),
+		plain(downloads.LicencesFile, r.licences),
 	}
 	for _, p := range r.programs {
-		f := plain(path.Join(agentfile.ProgramsFolder, p.platform, p.fileName()), p.data) // they do not run from here
+		f := plain(path.Join(downloads.ProgramsFolder, p.platform, p.fileName()), p.data) // they do not run from here
 		if p.path == coordinator.path {
 			f.mode = fs.ModeSymlink | 0o777
 			f.data = []byte(strings.Repeat("../", strings.Count(f.path, "/")) + "bin/" + p.name)
@@ -107,7 +107,7 @@ func (r *release) linuxArchiveFiles(platform string) ([]file, error) {
 		return nil, err
 	}
 	all := []file{plain("share/doc/consort/coordinator.toml", settings)}
-	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
+	for _, name := range []string{downloads.ClientName, downloads.AgentName} {
 		files, err := r.linuxFiles(name, platform)
 		if err != nil {
 			return nil, err

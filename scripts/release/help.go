@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 )
 
 // completionPaths are where each shell looks for the completion of a program.
@@ -20,7 +20,7 @@ var completionPaths = [][2]string{
 // but it would have to be linked into the programs, and it reads their tables as Markdown, which joins the rows.
 func (r *release) collectHelp() error {
 	r.help = map[string][]file{}
-	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
+	for _, name := range []string{downloads.ClientName, downloads.AgentName} {
 		p, err := r.program(name, thisPlatform)
 		if err != nil {
 			return err

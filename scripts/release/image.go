@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 )
 
 // imageUser is the id of the account in the image.
@@ -55,7 +55,7 @@ func (r *release) writeImage(coordinator program) error {
 }
 
 func (r *release) imageFiles(coordinator program) []file {
-	programs := append(r.offeredFiles(coordinator), executable("bin/"+agentfile.ClientName, coordinator.data))
+	programs := append(r.offeredFiles(coordinator), executable("bin/"+downloads.ClientName, coordinator.data))
 	return slices.Concat(below("usr", programs), []file{
 		plain("etc/passwd", fmt.Appendf(nil, "consort:x:%d:%[1]d::/var/lib/consort:/sbin/nologin\n", imageUser)),
 		plain("etc/group", fmt.Appendf(nil, "consort:x:%d:\n", imageUser)),

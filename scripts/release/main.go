@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 	"consort/shared/python"
 )
 
@@ -42,7 +42,7 @@ func main() {
 	onlyDeb := flag.Bool("only-deb", false, "write only the .deb files for this machine")
 	flag.Parse()
 
-	programs := slices.Concat(programsFor(agentfile.ClientName, *clients), programsFor(agentfile.AgentName, *agents))
+	programs := slices.Concat(programsFor(downloads.ClientName, *clients), programsFor(downloads.AgentName, *agents))
 	if err := run(*out, programs, *onlyDeb); err != nil {
 		log.Fatal("release: ", err)
 	}
@@ -84,7 +84,7 @@ func run(out string, programs []program, onlyDeb bool) error {
 
 func (r *release) writeAll() error {
 	for _, p := range r.programs {
-		if p.name != agentfile.ClientName {
+		if p.name != downloads.ClientName {
 			continue
 		}
 		if err := r.writePlatform(p); err != nil {

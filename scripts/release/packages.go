@@ -11,27 +11,27 @@ import (
 	"slices"
 	"strings"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 )
 
 // object is a JSON object. Its keys are written in sorted order.
 type object = map[string]any
 
 var summaries = map[string]string{
-	agentfile.ClientName: "Run astronomy codes on the clusters of several observatories",
-	agentfile.AgentName:  "Run the jobs of a Consort federation at this site",
+	downloads.ClientName: "Run astronomy codes on the clusters of several observatories",
+	downloads.AgentName:  "Run the jobs of a Consort federation at this site",
 }
 
 var descriptions = map[string]string{
-	agentfile.ClientName: "The command line for users, and the coordinator: a server for IVOA UWS jobs\nwith provenance.",
-	agentfile.AgentName:  "The agent asks the coordinators for jobs, runs them in the batch system of the\nsite, and sends the results back.",
+	downloads.ClientName: "The command line for users, and the coordinator: a server for IVOA UWS jobs\nwith provenance.",
+	downloads.AgentName:  "The agent asks the coordinators for jobs, runs them in the batch system of the\nsite, and sends the results back.",
 }
 
 const settingsPath = "etc/consort/coordinator.toml"
 
 // writePackages lets nfpm write the packages of both programs for a platform, in formats such as "deb".
 func (r *release) writePackages(platform string, formats ...string) error {
-	for _, name := range []string{agentfile.ClientName, agentfile.AgentName} {
+	for _, name := range []string{downloads.ClientName, downloads.AgentName} {
 		for _, format := range formats {
 			log.Printf("%s.%s for %s", name, format, platform)
 			if err := r.writePackage(name, platform, format); err != nil {
@@ -92,7 +92,7 @@ func (r *release) packageFiles(name, platform, format string) ([]file, error) {
 			files[i].path = strings.Replace(files[i].path, "zsh/site-functions", "zsh/vendor-completions", 1)
 		}
 	}
-	if name == agentfile.AgentName {
+	if name == downloads.AgentName {
 		return files, nil
 	}
 	settings, err := os.ReadFile("packaging/coordinator.toml")
@@ -127,7 +127,7 @@ func stage(dir string, files []file, format string) ([]object, error) {
 	return list, nil
 }
 
-func isOurs(folder string) bool { return strings.HasPrefix(folder, agentfile.ClientName) }
+func isOurs(folder string) bool { return strings.HasPrefix(folder, downloads.ClientName) }
 
 func stageScripts(dir, name string) (object, error) {
 	paths := object{}

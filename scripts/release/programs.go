@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"strings"
 
-	"consort/coordinator/agentfile"
+	"consort/coordinator/downloads"
 )
 
 const thisPlatform = runtime.GOOS + "-" + runtime.GOARCH
@@ -35,7 +35,7 @@ func (p program) system() string {
 
 func (p program) processor() string { return strings.TrimPrefix(p.platform, p.system()+"-") }
 
-func (p program) fileName() string { return agentfile.FileName(p.name, p.platform) }
+func (p program) fileName() string { return downloads.FileName(p.name, p.platform) }
 
 // goCommand returns a command of the go tool for the package and the platform of the program.
 func (p program) goCommand(args ...string) *exec.Cmd {

@@ -11,13 +11,13 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/accounts"
-	"consort/coordinator/agentfile"
 	"consort/coordinator/attempts"
 	"consort/coordinator/auth"
 	"consort/coordinator/cluster"
 	"consort/coordinator/command"
 	"consort/coordinator/content"
 	"consort/coordinator/definitions"
+	"consort/coordinator/downloads"
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/coordinator/replica"
@@ -135,7 +135,7 @@ var rules = []rule{
 	{definitions.ErrRefused, http.StatusConflict, "conflict"},
 	{provenance.ErrNotFound, http.StatusNotFound, "not-found"},
 	{sites.ErrNotFound, http.StatusNotFound, "not-found"},
-	{agentfile.ErrNone, http.StatusNotFound, "not-found"},
+	{downloads.ErrNone, http.StatusNotFound, "not-found"},
 	{cluster.ErrRefused, http.StatusConflict, "conflict"},
 	{sites.ErrExists, http.StatusConflict, "conflict"},
 	{sites.ErrInvalid, http.StatusBadRequest, "invalid"},

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api/request"
+	"consort/coordinator/downloads"
 	"consort/shared/userapi"
 )
 
@@ -18,14 +18,14 @@ import (
 // reason, and the lines expect a program that was copied.
 func (h *Handlers) addCommand(c *fiber.Ctx, invitation *userapi.Invitation) error {
 	base := request.Base(c)
-	programs, err := h.Program.Find(request.Context(c), agentfile.AgentName)
+	programs, err := h.Program.Find(request.Context(c), downloads.AgentName)
 	switch {
-	case errors.Is(err, agentfile.ErrNone):
+	case errors.Is(err, downloads.ErrNone):
 		invitation.Problem = err.Error()
 	case err != nil:
 		return err
 	default:
-		isOwn := func(p agentfile.Program) bool { return p.Platform == runtime.GOOS+"-"+runtime.GOARCH }
+		isOwn := func(p downloads.Program) bool { return p.Platform == runtime.GOOS+"-"+runtime.GOARCH }
 		program := programs[max(0, slices.IndexFunc(programs, isOwn))]
 		invitation.Agent = &userapi.AgentProgram{URL: base + userapi.AgentPath + program.Platform, SHA256: program.SHA256}
 	}
@@ -35,21 +35,21 @@ func (h *Handlers) addCommand(c *fiber.Ctx, invitation *userapi.Invitation) erro
 
 // installCommand returns lines for a POSIX shell. Each runs only if the one before succeeded. The token is an argument
 // of echo, which is a part of the shell, so other users of the machine do not see it in the list of processes.
-func installCommand(server, token string, programs []agentfile.Program) string {
+func installCommand(server, token string, programs []downloads.Program) string {
 	lines := []string{"mkdir -p -m 700 ~/consort && cd ~/consort"}
-	fetch := "curl -fsS -o " + agentfile.AgentName + " " + server + userapi.AgentPath
+	fetch := "curl -fsS -o " + downloads.AgentName + " " + server + userapi.AgentPath
 	switch {
 	case len(programs) == 1:
 		lines = append(lines, fetch+programs[0].Platform,
-			fmt.Sprintf("echo '%s  %s' | sha256sum -c", programs[0].SHA256, agentfile.AgentName))
+			fmt.Sprintf("echo '%s  %s' | sha256sum -c", programs[0].SHA256, downloads.AgentName))
 	case len(programs) > 1:
-		lines = append(lines, agentfile.Choice(agentfile.AgentName, programs), fetch+"$platform",
-			fmt.Sprintf(`echo "$sum  %s" | sha256sum -c`, agentfile.AgentName))
+		lines = append(lines, downloads.Choice(downloads.AgentName, programs), fetch+"$platform",
+			fmt.Sprintf(`echo "$sum  %s" | sha256sum -c`, downloads.AgentName))
 	}
 	lines = append(lines,
-		"chmod 700 "+agentfile.AgentName,
-		fmt.Sprintf("echo %s | ./%s enroll --server %s --token-file -", token, agentfile.AgentName, server),
-		fmt.Sprintf("./%s run", agentfile.AgentName),
+		"chmod 700 "+downloads.AgentName,
+		fmt.Sprintf("echo %s | ./%s enroll --server %s --token-file -", token, downloads.AgentName, server),
+		fmt.Sprintf("./%s run", downloads.AgentName),
 	)
 	return strings.Join(lines, " &&\n")
 }

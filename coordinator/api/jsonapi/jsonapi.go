@@ -11,7 +11,6 @@ import (
 	"github.com/gofiber/fiber/v2"
 
 	"consort/coordinator/accounts"
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/live"
 	"consort/coordinator/api/provformat"
@@ -22,6 +21,7 @@ import (
 	"consort/coordinator/cluster"
 	"consort/coordinator/credentials"
 	"consort/coordinator/definitions"
+	"consort/coordinator/downloads"
 	"consort/coordinator/imports"
 	"consort/coordinator/jobs"
 	"consort/coordinator/notify"
@@ -64,7 +64,7 @@ type Config struct {
 	Hub         *watch.Hub
 	Feeds       *live.Feeds
 	Version     string
-	Program     *agentfile.Finder // the program consort-agent
+	Program     *downloads.Finder // the program consort-agent
 	// Cluster returns the id and the authority of the cluster.
 	Cluster func() (id, authority string)
 }

@@ -8,11 +8,11 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api/httperror"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/content"
+	"consort/coordinator/downloads"
 	"consort/coordinator/jobs"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
@@ -31,7 +31,7 @@ func (h *Handlers) getProgram(c *fiber.Ctx, o offer) error {
 		return err
 	}
 
-	name := agentfile.FileName(o.name, program.Platform)
+	name := downloads.FileName(o.name, program.Platform)
 	c.Set(userapi.SHA256Header, program.SHA256)
 	if onlySum {
 		file.Close()
@@ -50,7 +50,7 @@ func (h *Handlers) getInstallScript(c *fiber.Ctx, o offer) error {
 		return err
 	}
 	settings := "name=" + o.name + " server=" + shellword.Quote(request.Base(c)) + " path=" + o.path + "\n" +
-		agentfile.Choice(o.name, programs) + "\n"
+		downloads.Choice(o.name, programs) + "\n"
 	return sendText(c, strings.Replace(installScript, "# SETTINGS\n", settings, 1))
 }
 

@@ -1,5 +1,5 @@
 // Package programs has the page "Get the programs", and the downloads of consort and consort-agent. They need no login,
-// because users and sites get one with these programs. Package agentfile finds the files, and package wheel serves the
+// because users and sites get one with these programs. Package downloads finds the files, and package wheel serves the
 // Python client.
 package programs
 
@@ -12,9 +12,9 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
-	"consort/coordinator/agentfile"
 	"consort/coordinator/api/page"
 	"consort/coordinator/api/request"
+	"consort/coordinator/downloads"
 	"consort/shared/python"
 	"consort/shared/shellword"
 	"consort/shared/userapi"
@@ -27,8 +27,8 @@ var templates embed.FS
 type offer struct{ name, path string }
 
 var (
-	client = offer{agentfile.ClientName, userapi.ClientPath}
-	agent  = offer{agentfile.AgentName, userapi.AgentPath}
+	client = offer{downloads.ClientName, userapi.ClientPath}
+	agent  = offer{downloads.AgentName, userapi.AgentPath}
 )
 
 const (
@@ -38,13 +38,13 @@ const (
 
 // Handlers answers the requests.
 type Handlers struct {
-	finder  *agentfile.Finder
+	finder  *downloads.Finder
 	version string
 	pages   *page.Templates
 }
 
 // New returns the handlers of a coordinator with this version. It fails if a template has an error.
-func New(finder *agentfile.Finder, version string) (*Handlers, error) {
+func New(finder *downloads.Finder, version string) (*Handlers, error) {
 	pages, err := page.Parse(templates)
 	return &Handlers{finder: finder, version: version, pages: pages}, err
 }
@@ -116,7 +116,7 @@ func (h *Handlers) getPage(c *fiber.Ctx) error {
 
 func (h *Handlers) section(c *fiber.Ctx, o offer) (section, error) {
 	programs, err := h.finder.Find(request.Context(c), o.name)
-	if errors.Is(err, agentfile.ErrNone) {
+	if errors.Is(err, downloads.ErrNone) {
 		return section{Problem: err.Error()}, nil
 	}
 	if err != nil {
@@ -127,7 +127,7 @@ func (h *Handlers) section(c *fiber.Ctx, o offer) (section, error) {
 	script := line{o.name, "On Linux", "curl -fsS " + shellword.Quote(url+scriptName) + " | sh"}
 	var s section
 	for _, p := range programs {
-		name := agentfile.FileName(o.name, p.Platform)
+		name := downloads.FileName(o.name, p.Platform)
 		s.Files = append(s.Files, file{
 			System: cmp.Or(systems[p.Platform], p.Platform),
 			Name:   name,

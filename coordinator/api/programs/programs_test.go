@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"consort/coordinator"
-	"consort/coordinator/agentfile"
 	"consort/coordinator/coordtest"
+	"consort/coordinator/downloads"
 	"consort/shared/testenv"
 )
 
@@ -36,13 +36,13 @@ func write(t *testing.T, path, text string) {
 // start starts a coordinator of version v1.0.0 from the invented package, and returns the package's folder.
 func start(t *testing.T) (*coordtest.Node, string) {
 	prefix := t.TempDir()
-	write(t, filepath.Join(prefix, agentfile.VersionFile), "v1.0.0\n")
-	write(t, filepath.Join(prefix, agentfile.LicencesFile), "all licences")
+	write(t, filepath.Join(prefix, downloads.VersionFile), "v1.0.0\n")
+	write(t, filepath.Join(prefix, downloads.LicencesFile), "all licences")
 	for _, path := range packaged {
-		write(t, filepath.Join(prefix, agentfile.ProgramsFolder, path), path)
+		write(t, filepath.Join(prefix, downloads.ProgramsFolder, path), path)
 	}
 	return coordtest.New(t, func(c *coordinator.Config) {
-		c.AgentProgram, c.Version = filepath.Join(prefix, "bin", agentfile.AgentName), "v1.0.0"
+		c.AgentProgram, c.Version = filepath.Join(prefix, "bin", downloads.AgentName), "v1.0.0"
 	}), prefix
 }
 
@@ -65,7 +65,7 @@ func TestPackageIsOfferedWithoutLogin(t *testing.T) {
 	for _, path := range packaged {
 		platform, name, _ := strings.Cut(path, "/")
 		url := "/client/" + platform
-		if name == agentfile.AgentName {
+		if name == downloads.AgentName {
 			url = "/agent/" + platform
 		}
 		want(t, n, "/programs", http.StatusOK, `href="`+url+`"`, sum(path))
@@ -80,7 +80,7 @@ func TestPackageIsOfferedWithoutLogin(t *testing.T) {
 
 func TestUpgradeWithoutRestart(t *testing.T) {
 	n, prefix := start(t)
-	write(t, filepath.Join(prefix, agentfile.VersionFile), "v1.1.0\n")
+	write(t, filepath.Join(prefix, downloads.VersionFile), "v1.1.0\n")
 	want(t, n, "/agent/linux-amd64", http.StatusNotFound, "restart the coordinator")
 	want(t, n, "/programs", http.StatusOK, `version "v1.1.0" is installed, but "v1.0.0" still runs`)
 }
@@ -91,7 +91,7 @@ func TestInstallScript(t *testing.T) {
 	n, prefix := start(t)
 	client := want(t, n, "/client/install.sh", http.StatusOK, "")
 	agent := want(t, n, "/agent/install.sh", http.StatusOK, "")
-	write(t, filepath.Join(prefix, agentfile.ProgramsFolder, "linux-amd64/consort"), "changed after the script was made")
+	write(t, filepath.Join(prefix, downloads.ProgramsFolder, "linux-amd64/consort"), "changed after the script was made")
 
 	for _, c := range []struct{ script, uname, folder, path, content, message string }{
 		{client, "Darwin arm64", "", ".local/bin/consort", "darwin-arm64/consort", "export PATH="},

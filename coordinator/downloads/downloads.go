@@ -1,7 +1,7 @@
-// Package agentfile finds the programs that a coordinator offers for download: consort-agent for its sites, and consort
+// Package downloads finds the programs that a coordinator offers for download: consort-agent for its sites, and consort
 // for its users. A package has them for all platforms. Without one, they are the programs next to the coordinator's own
 // executable. Only programs of the coordinator's version are offered, so they always fit.
-package agentfile
+package downloads
 
 import (
 	"context"
