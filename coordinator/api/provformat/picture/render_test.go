@@ -400,7 +400,7 @@ func TestContrast(t *testing.T) {
 // FuzzDraw draws whatever can be read as PROV-JSON.
 func FuzzDraw(f *testing.F) {
 	for _, name := range cases {
-		doc, err := os.ReadFile(filepath.Join("..", "testdata", name+".json"))
+		doc, err := os.ReadFile(filepath.Join(graphs, name+".json"))
 		if err != nil {
 			f.Fatal(err)
 		}

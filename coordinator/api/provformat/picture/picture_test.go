@@ -12,6 +12,8 @@ import (
 	"consort/shared/prov"
 )
 
+const graphs = "../../../../shared/prov/testdata"
+
 var (
 	update   = flag.Bool("update", false, "write the golden files anew")
 	pictures = flag.String("pictures", "", "also write the pictures of the tests into this directory, to look at")
@@ -20,7 +22,7 @@ var (
 // readCase reads one of the test graphs of package prov.
 func readCase(t testing.TB, name string) *prov.Graph {
 	t.Helper()
-	return readGraphFile(t, filepath.Join("..", "testdata", name+".json"))
+	return readGraphFile(t, filepath.Join(graphs, name+".json"))
 }
 
 func readGraphFile(t testing.TB, name string) *prov.Graph {
