@@ -9,6 +9,7 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 
+	"consort/coordinator/api/provformat/rocrate"
 	"consort/coordinator/api/request"
 	"consort/coordinator/api/response"
 	"consort/coordinator/auth"
@@ -16,7 +17,6 @@ import (
 	"consort/coordinator/jobs"
 	"consort/coordinator/provenance"
 	"consort/shared/prov"
-	"consort/shared/prov/rocrate"
 )
 
 // Crates sends RO-Crates.
