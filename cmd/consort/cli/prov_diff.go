@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"consort/shared/samedata"
+	"consort/cmd/consort/cli/samedata"
 	"consort/shared/userapi"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"consort/cmd/consort/cli/samedata"
 	"consort/shared/ids"
-	"consort/shared/samedata"
 	"consort/shared/userapi"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"consort/shared/samedata"
+	"consort/cmd/consort/cli/samedata"
 )
 
 func card(text string) string { return fmt.Sprintf("%-80s", text) }
