@@ -24,9 +24,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"consort/cmd/consort/cli/move"
 	"consort/coordinator"
 	"consort/coordinator/coordtest"
-	"consort/shared/opus/move"
 	"consort/shared/opus/opustest"
 	"consort/shared/userapi"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"consort/shared/opus/installation"
-	"consort/shared/opus/move"
+	"consort/cmd/consort/cli/move"
+	"consort/cmd/consort/cli/move/installation"
 )
 
 func (a *App) opusImportCommand() *cobra.Command {

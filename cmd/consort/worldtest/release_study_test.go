@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"consort/agent/batch"
-	"consort/shared/opus/move"
+	"consort/cmd/consort/cli/move"
 	"consort/shared/opus/opustest"
 	"consort/shared/testenv"
 	"consort/shared/userapi"

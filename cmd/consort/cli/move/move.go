@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"consort/shared/opus/installation"
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/opus"
-	"consort/shared/opus/installation"
 	"consort/shared/prov"
 	"consort/shared/userapi"
 )

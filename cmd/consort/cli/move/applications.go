@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/opus"
-	"consort/shared/opus/installation"
 	"consort/shared/userapi"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/definition"
 	"consort/shared/ids"
 	"consort/shared/opus"
-	"consort/shared/opus/installation"
 	"consort/shared/userapi"
 )
 

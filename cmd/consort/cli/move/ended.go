@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"consort/shared/opus/installation"
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 

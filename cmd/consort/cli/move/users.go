@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"consort/shared/opus/installation"
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 

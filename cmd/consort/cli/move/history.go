@@ -11,9 +11,9 @@ import (
 	"slices"
 	"time"
 
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/definition"
 	"consort/shared/opus"
-	"consort/shared/opus/installation"
 )
 
 // code is all that OPUS has under one name.

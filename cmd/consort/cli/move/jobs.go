@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"consort/shared/opus/installation"
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 

@@ -17,7 +17,7 @@ import (
 	"sync"
 	"syscall"
 
-	"consort/shared/opus/installation"
+	"consort/cmd/consort/cli/move/installation"
 	"consort/shared/userapi"
 )
 
