@@ -70,7 +70,7 @@ func isSource(file string) bool {
 		return false
 	}
 	if filepath.Ext(name) == "" {
-		return name == "Makefile" || strings.HasPrefix(name, "scripts/") || strings.HasPrefix(name, "packaging/")
+		return name == "Makefile" || strings.HasPrefix(name, "scripts/")
 	}
 	return slices.Contains([]string{".go", ".proto", ".py", ".ts", ".mjs", ".sh", ".toml", ".html", ".service"},
 		filepath.Ext(name))

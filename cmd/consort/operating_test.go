@@ -178,7 +178,7 @@ func newOperator(t *testing.T) *operator {
 	names := []string{"a", "b", "c", "d", "proxy", "you"}
 	hosts, dir := testenv.NewHosts(t, len(names)), t.TempDir()
 	testenv.Build{}.Programs(t).CopyTo(t, dir)
-	prepare := `cp -r testdata/systemctl ../../packaging $0 &&
+	prepare := `cp -r testdata/systemctl ../../scripts/packaging $0 &&
 		openssl req ` + newKey + ` -keyout $0/ca.key -out $0/ca.pem -subj /CN=authority`
 	if out, err := exec.Command("sh", "-c", prepare, dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -59,7 +59,7 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	unit, err := os.ReadFile("packaging/" + name + ".service")
+	unit, err := os.ReadFile("scripts/packaging/" + name + ".service")
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (r *release) linuxFiles(name, platform string) ([]file, error) {
 	}
 
 	for _, name := range []string{"prometheus-rules.yml", "grafana-dashboard.json"} {
-		data, err := os.ReadFile("packaging/" + name)
+		data, err := os.ReadFile("scripts/packaging/" + name)
 		if err != nil {
 			return nil, err
 		}
@@ -102,7 +102,7 @@ func (r *release) offeredFiles(coordinator program) []file {
 
 // linuxArchiveFiles returns the files of both packages, for /usr/local or ~/.local.
 func (r *release) linuxArchiveFiles(platform string) ([]file, error) {
-	settings, err := os.ReadFile("packaging/coordinator.toml")
+	settings, err := os.ReadFile("scripts/packaging/coordinator.toml")
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +138,8 @@ func readManual() ([]file, error) {
 	return files, err
 }
 
-// readScript returns a script of the folder packaging for one package.
+// readScript returns a script of the folder scripts/packaging for one package.
 func readScript(script, name string) ([]byte, error) {
-	text, err := os.ReadFile("packaging/" + script + ".sh")
+	text, err := os.ReadFile("scripts/packaging/" + script + ".sh")
 	return bytes.ReplaceAll(text, []byte("@NAME@"), []byte(name)), err
 }

@@ -95,7 +95,7 @@ func (r *release) packageFiles(name, platform, format string) ([]file, error) {
 	if name == downloads.AgentName {
 		return files, nil
 	}
-	settings, err := os.ReadFile("packaging/coordinator.toml")
+	settings, err := os.ReadFile("scripts/packaging/coordinator.toml")
 	return append(files, plain(settingsPath, settings)), err
 }
 

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	rulesFile   = "../../../packaging/prometheus-rules.yml"
+	rulesFile   = "../../../scripts/packaging/prometheus-rules.yml"
 	scrapeEvery = 15 * time.Second
 )
 

@@ -393,7 +393,7 @@ func (p *prometheus) allClear() {
 
 // runDashboard checks that each query of the dashboard finds something.
 func (p *prometheus) runDashboard() {
-	text, err := os.ReadFile("../../../packaging/grafana-dashboard.json")
+	text, err := os.ReadFile("../../../scripts/packaging/grafana-dashboard.json")
 	check(p.t, err)
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
