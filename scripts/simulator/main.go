@@ -1,5 +1,5 @@
 // Command simulator runs the queue of the coordinator (package coordinator/scheduler/queue) with invented sites, users
-// and jobs, and with invented time. It prints how fast and how fair the queue is. docs/reference/benchmarks.md has the results.
+// and jobs, and with invented time. It prints how fast and how fair the queue is.
 //
 // It has no rule of its own about who gets what: all decisions are those of the queue.
 package main

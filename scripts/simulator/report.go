@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// report has the results. docs/reference/benchmarks.md explains them.
+// report has the results.
 type report struct {
 	OfferP50  float64 `json:"offer_p50_ms"`
 	OfferP99  float64 `json:"offer_p99_ms"`
