@@ -29,6 +29,14 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+// TestLimitsStayShort keeps the page of limits readable. A limit of the design belongs on its topic's page.
+func TestLimitsStayShort(t *testing.T) {
+	page := readPage(t, "docs/limits.md")
+	if bullets, words := strings.Count(page, "\n- "), len(strings.Fields(page)); bullets > 40 || words > 1800 {
+		t.Errorf("docs/limits.md has %d bullets and %d words, want at most 40 and 1,800", bullets, words)
+	}
+}
+
 // pageMention matches the path of a page, with the name of a section in quotes before or after it.
 var pageMention = regexp.MustCompile(`(?:"([^"\\\n]+)\\?" in )?\b(docs/[\w/-]+\.md)\b(?:, "([A-Z][^"\n]+)"\))?`)
 
