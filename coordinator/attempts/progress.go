@@ -21,7 +21,8 @@ const (
 )
 
 // Progress keeps what running codes report about their progress. It is only in memory, and never in the Raft log: the
-// leader gets each report, and the other nodes copy it. So reading it costs no call. Sites repeat their reports.
+// leader gets each report, and the other nodes copy it. So reading it costs no call. Sites repeat their reports,
+// so progress is missing for up to 90 seconds after a restart of all nodes.
 type Progress struct {
 	hub     *watch.Hub
 	active  func(job string) *state.ActiveJob

@@ -58,6 +58,7 @@ func (s *Service) CheckJobs(
 }
 
 // ImportJobs imports jobs in their order, and returns an outcome for each. After an error, some may be imported.
+// The staged files of a job with over 100 results then stay on the disk until that job is imported and deleted.
 func (s *Service) ImportJobs(
 	ctx context.Context, p auth.Principal, source string, given []userapi.ImportedJob,
 ) ([]userapi.ImportOutcome, error) {

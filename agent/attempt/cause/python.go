@@ -17,6 +17,8 @@ var (
 
 // exception returns the line that names the exception of the last Python traceback. It returns "" if there is none,
 // or if the code has gone on after it. lines has no blank lines.
+//
+// A traceback that the code has printed itself is taken for the cause, too, unless a later line matches errorLine.
 func exception(lines []string) string {
 	for i, line := range slices.Backward(lines) {
 		// A progress bar may be in front. The tracebacks within an exception group have a bar.
