@@ -213,6 +213,20 @@ func (s *server) submit(ctx context.Context, definition string, draft bool, fiel
 	return userapi.Ref{Definition: definition, ID: made.ID}, err
 }
 
+// waitExecuting waits until a queued job runs.
+func (s *server) waitExecuting(ctx context.Context, job userapi.Ref) error {
+	for ctx.Err() == nil {
+		doc, err := s.get("/rest/" + job.Definition + "/" + job.ID + "?WAIT=10&PHASE=QUEUED")
+		switch {
+		case err != nil || strings.Contains(doc, "phase>EXECUTING<"):
+			return err
+		case !strings.Contains(doc, "phase>QUEUED<"):
+			return fmt.Errorf("job %s does not run: %s", job.ID, doc)
+		}
+	}
+	return ctx.Err()
+}
+
 // waitCompleted waits until a job has completed.
 func (s *server) waitCompleted(ctx context.Context, job userapi.Ref) error {
 	doc, err := s.client.Wait(ctx, job, userapi.WaitOptions{})

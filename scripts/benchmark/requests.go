@@ -133,23 +133,29 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 	if err != nil {
 		return err
 	}
-	draft, err := newCaller(s.address).post(s.url()+"/rest/probe", "text=hello")
+	running, err := s.submit(ctx, "probe", false, "seconds=3600")
+	if err == nil {
+		err = s.waitExecuting(ctx, running)
+	}
 	if err != nil {
 		return err
 	}
 
-	err = withPlain(b, draft, func(plain *server) error {
+	job := s.url() + "/rest/probe/" + running.ID
+	err = withPlain(b, job, func(plain *server) error {
 		for _, load := range loads {
-			if err := compareReads(ctx, b, "read a job, "+load.name, s, plain, draft, load.clients, load.read, d); err != nil {
+			figure := "read a running job, " + load.name
+			if err := compareReads(ctx, b, figure, s, plain, job, load.clients, load.read, d); err != nil {
 				return err
 			}
 		}
-		return measureReadsDuringCreates(ctx, b, s, d, draft, plain.address)
+		return measureReadsDuringCreates(ctx, b, s, d, job, plain.address)
 	})
-	if err != nil {
+	if err := errors.Join(err, s.client.Abort(ctx, running)); err != nil {
 		return err
 	}
-	job := s.url() + "/rest/probe/" + completed.ID
+
+	job = s.url() + "/rest/probe/" + completed.ID
 	return withPlain(b, job, func(plain *server) error {
 		return compareReads(ctx, b, "read a completed job, 64 clients", s, plain, job, 64, 0, d)
 	})
@@ -203,7 +209,7 @@ func measureReadsDuringCreates(ctx context.Context, b *bench, s *server, d time.
 		return err
 	})
 	wg.Wait()
-	b.table.add(row{figure: "read a job while 64 clients create jobs", value: got.times.show(),
+	b.table.add(row{figure: "read a running job while 64 clients create jobs", value: got.times.show(),
 		ceiling: ceiling.times.show()})
 	return errors.Join(errs[:]...)
 }
