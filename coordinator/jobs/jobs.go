@@ -89,7 +89,6 @@ type Service struct {
 	updates jobLocks
 	members memberCache
 	shared  sharedReads
-	polled  polledJobs
 	runs    runStats
 
 	checkedFiles checkedFiles

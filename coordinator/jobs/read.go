@@ -51,20 +51,13 @@ func (s *Service) get(ctx context.Context, p auth.Principal, a auth.Action, list
 
 // getShared is Get for many callers that want the same job at the same moment.
 func (s *Service) getShared(ctx context.Context, p auth.Principal, list, id string) (*Job, error) {
-	j, err := s.shared.get(ctx, id, func(ctx context.Context) (*Job, error) { return s.readForAnybody(ctx, id) })
+	j, err := s.shared.get(ctx, id, func(ctx context.Context) (*Job, error) {
+		return s.read(ctx, "", id, func(*state.View, *state.Job) error { return nil }) // each caller is checked below
+	})
 	if err != nil {
 		return nil, err
 	}
-	return s.forReader(ctx, p, list, j)
-}
 
-// readForAnybody reads a job without a check of rights. Only the result of forReader may be shown.
-func (s *Service) readForAnybody(ctx context.Context, id string) (*Job, error) {
-	return s.read(ctx, "", id, func(*state.View, *state.Job) error { return nil })
-}
-
-// forReader returns a job as p may read it in a list.
-func (s *Service) forReader(ctx context.Context, p auth.Principal, list string, j *Job) (*Job, error) {
 	if list != "" && j.Job.Definition != list {
 		return nil, command.ErrNotFound
 	}
@@ -233,7 +226,7 @@ func (s *Service) Wait(
 	ctx context.Context, p auth.Principal, list, id string, phase uws.Phase, timeout time.Duration,
 ) (*Job, error) {
 	if timeout <= 0 {
-		return s.getPolled(ctx, p, list, id)
+		return s.Get(ctx, p, list, id)
 	}
 	sub := s.cfg.Hub.Subscribe(watch.Job(id))
 	defer sub.Close()
