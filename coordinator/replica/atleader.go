@@ -32,7 +32,7 @@ func AtLeader[Q, A any](r *Replica, name string, f func(context.Context, Q) (A, 
 		return c.here(ctx, r.leadership.Load(), q)
 	})))
 	return func(ctx context.Context, q Q) (A, error) {
-		return runAtLeader(ctx, r.ctx, r,
+		return runAtLeader(ctx, r,
 			func(l *leadership) (A, error) { return c.here(ctx, l, q) },
 			func(ctx context.Context, addr string) (A, error) { return c.there(ctx, addr, q) })
 	}
@@ -98,9 +98,8 @@ func (r *Replica) WhileFollowing(ctx context.Context, f func(context.Context) er
 }
 
 // runAtLeader calls here if this node is the leader, and there with the leader's address otherwise. While they return
-// ErrNotLeader, and while there is no leader, it tries again, at most for LeaderWait, and until limit ends. limit is
-// the node's context, or ends with it.
-func runAtLeader[T any](ctx, limit context.Context, r *Replica, here func(*leadership) (T, error),
+// ErrNotLeader, and while there is no leader, it tries again, at most for LeaderWait.
+func runAtLeader[T any](ctx context.Context, r *Replica, here func(*leadership) (T, error),
 	there func(ctx context.Context, addr string) (T, error)) (T, error) {
 	var zero T
 	var tooLate <-chan time.Time
@@ -144,11 +143,8 @@ func runAtLeader[T any](ctx, limit context.Context, r *Replica, here func(*leade
 			return zero, fmt.Errorf("wait for a leader: %w", ErrNotLeader)
 		case <-ctx.Done():
 			return zero, fmt.Errorf("%w: %w", ErrNotLeader, ctx.Err())
-		case <-limit.Done():
-			if r.ctx.Err() != nil {
-				return zero, ErrStopped
-			}
-			return zero, fmt.Errorf("%w: %w", ErrNotLeader, limit.Err())
+		case <-r.ctx.Done():
+			return zero, ErrStopped
 		}
 	}
 }

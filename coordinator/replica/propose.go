@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,29 +38,25 @@ func (r *Replica) Propose(ctx context.Context, data []byte) (result any, index u
 		return nil, 0, fmt.Errorf("propose a command of %d bytes: want 1 to %d", len(data), MaxCommand)
 	}
 	start := time.Now()
-	limit := r.limits.after(r.ctx, start, r.cfg.Timeout)
-	deadline, _ := limit.Deadline()
-	out, err := runAtLeader(ctx, limit, r,
-		func(l *leadership) (outcome, error) { return r.proposeAsLeader(ctx, limit, l, data) },
-		func(ctx context.Context, addr string) (outcome, error) {
-			ctx, cancel := context.WithDeadline(ctx, deadline)
-			defer cancel()
-			return r.forwardCommand(ctx, addr, data)
-		})
-	if err == nil && r.applied.wait(ctx, out.index, limit.Done()) != nil {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	defer cancel()
+	out, err := runAtLeader(ctx, r,
+		func(l *leadership) (outcome, error) { return r.proposeAsLeader(ctx, l, data) },
+		func(ctx context.Context, addr string) (outcome, error) { return r.forwardCommand(ctx, addr, data) })
+	if err == nil && r.applied.wait(ctx, out.index, r.ctx.Done()) != nil {
 		err = fmt.Errorf("%w: this node is behind the others", ErrUnknown)
 	}
 	r.metrics.proposed(time.Since(start), err)
 	return out.result, out.index, err
 }
 
-// proposeAsLeader appends a command to the log and waits for its result. limit ends also when the node stops.
-func (r *Replica) proposeAsLeader(ctx, limit context.Context, l *leadership, data []byte) (outcome, error) {
-	if !r.enterFlight(ctx, limit) {
+// proposeAsLeader appends a command to the log and waits for its result.
+func (r *Replica) proposeAsLeader(ctx context.Context, l *leadership, data []byte) (outcome, error) {
+	if !r.enterFlight(ctx) {
 		if r.ctx.Err() != nil {
 			return outcome{}, ErrStopped
 		}
-		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, cmp.Or(ctx.Err(), limit.Err()))
+		return outcome{}, fmt.Errorf("%w: %w", ErrOverloaded, ctx.Err())
 	}
 	p := &proposal{data: data, leadership: l}
 	r.groups.add(p)
@@ -70,9 +65,9 @@ func (r *Replica) proposeAsLeader(ctx, limit context.Context, l *leadership, dat
 	case <-p.done:
 		return p.outcome, p.err
 	case <-ctx.Done():
-	case <-limit.Done():
+	case <-r.ctx.Done():
 	}
-	switch why := cmp.Or(ctx.Err(), limit.Err()); {
+	switch why := ctx.Err(); {
 	case r.ctx.Err() != nil:
 		return outcome{}, fmt.Errorf("%w: the node stopped", ErrUnknown)
 	case p.take():
@@ -82,21 +77,16 @@ func (r *Replica) proposeAsLeader(ctx, limit context.Context, l *leadership, dat
 	}
 }
 
-// enterFlight waits for a place among the commands in flight. It reports false if one of the contexts ends first.
-func (r *Replica) enterFlight(ctx, limit context.Context) bool {
-	if ctx.Err() != nil || limit.Err() != nil {
+// enterFlight waits for a place among the commands in flight. It reports false if ctx or the node ends first.
+func (r *Replica) enterFlight(ctx context.Context) bool {
+	if ctx.Err() != nil || r.ctx.Err() != nil {
 		return false
-	}
-	select {
-	case r.inFlight <- struct{}{}: // costs less than a choice among three
-		return true
-	default:
 	}
 	select {
 	case r.inFlight <- struct{}{}:
 		return true
 	case <-ctx.Done():
-	case <-limit.Done():
+	case <-r.ctx.Done():
 	}
 	return false
 }
@@ -222,7 +212,9 @@ func (r *Replica) handlePropose(ctx context.Context, _ string, data []byte) ([]b
 	if len(data) == 0 || len(data) > MaxCommand {
 		return nil, fmt.Errorf("forwarded command has %d bytes: want 1 to %d", len(data), MaxCommand)
 	}
-	out, err := r.proposeAsLeader(ctx, r.limits.after(r.ctx, time.Now(), r.cfg.Timeout), l, data)
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
+	defer cancel()
+	out, err := r.proposeAsLeader(ctx, l, data)
 	if err != nil {
 		return nil, err
 	}

@@ -66,7 +66,7 @@ func (r *Replica) WaitIndex(ctx context.Context, index uint64) error {
 func (r *Replica) findReadIndex() (uint64, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.cfg.Timeout)
 	defer cancel()
-	return runAtLeader(ctx, r.ctx, r,
+	return runAtLeader(ctx, r,
 		func(l *leadership) (uint64, error) { return r.readIndexAsLeader(ctx, l, "") }, r.readIndexFromLeader)
 }
 

@@ -175,7 +175,6 @@ type Replica struct {
 	inFlight    chan struct{} // semaphore: commands that were proposed and have no result yet
 	groups      groupCommit
 	open        openGroups
-	limits      timeLimit                // of commands
 	raftCalls   chan struct{}            // semaphore: other calls of Raft, which may continue when their callers have given up
 	sharedReads sharedCall               // of ReadIndex on this node
 	quickVoters atomic.Pointer[[]string] // ids of those that confirmed the term last time

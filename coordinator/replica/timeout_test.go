@@ -5,28 +5,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 )
-
-func TestTimeLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const timeout = 10 * time.Second
-		var limits timeLimit
-		node, stop := context.WithCancel(t.Context())
-		for _, pause := range []time.Duration{0, time.Millisecond, 98 * time.Millisecond, time.Millisecond, time.Hour} {
-			time.Sleep(pause)
-			deadline, _ := limits.after(node, time.Now(), timeout).Deadline()
-			if left := time.Until(deadline); left > timeout || left < timeout*99/100 {
-				t.Errorf("after a pause of %v a command has %v, want 99 to 100 %% of %v", pause, left, timeout)
-			}
-		}
-		limit := limits.after(node, time.Now(), timeout)
-		if stop(); limit.Err() == nil {
-			t.Error("the limit has not ended with the node")
-		}
-	})
-}
 
 // TestTimeout: Config.Timeout ends the wait of callers whose contexts have no deadline.
 func TestTimeout(t *testing.T) {
