@@ -26,6 +26,7 @@ import (
 
 	"consort/shared/failover"
 	"consort/shared/retry"
+	"consort/shared/siteapi"
 )
 
 const (
@@ -60,8 +61,6 @@ type Client struct {
 	http        *http.Client
 	servers     *failover.Servers
 	clockOffset atomic.Int64 // nanoseconds to add to the site's clock for the coordinators' time
-
-	lastToken atomic.Pointer[signedToken]
 
 	created    time.Time    // with its monotonic reading
 	lastAnswer atomic.Int64 // nanoseconds from created to the last answer of a coordinator
@@ -318,7 +317,7 @@ func (c *Client) build(ctx context.Context, server string, r *request) (*http.Re
 	}
 
 	req.URL.RawQuery = r.query.Encode()
-	token, err := c.token()
+	token, err := siteapi.SignToken(c.cfg.Key, c.cfg.Site, c.cfg.ClusterID, c.Now())
 	if err != nil {
 		return nil, err
 	}

@@ -72,8 +72,6 @@ type Config struct {
 
 // Service adds, enrols, authenticates, revokes and lists sites.
 type Service struct {
-	tokens verifiedTokens
-
 	cfg     Config
 	records atomic.Pointer[records]
 }
@@ -173,7 +171,7 @@ func (s *Service) Authenticate(ctx context.Context, token string) (string, error
 	var name string
 	err := s.cfg.State.View(func(v *state.View) (err error) {
 		cluster, _ := v.Cluster()
-		name, err = s.tokens.verify(token, cluster, s.cfg.WallClock(), func(site string) (ed25519.PublicKey, error) {
+		name, err = siteapi.VerifyToken(token, cluster, s.cfg.WallClock(), func(site string) (ed25519.PublicKey, error) {
 			return enrolledKey(v, site)
 		})
 		return err
