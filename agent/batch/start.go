@@ -17,8 +17,7 @@ func (p Program) startScript(environment string) string {
 	if p.HasLocalEnvironment && p.RunLimit == 0 && command[0] == "/bin/sh" &&
 		!slices.ContainsFunc(p.Env, shellVariable.MatchString) {
 		// Unlike other shells, bash does not ignore INT and QUIT after exec in a subshell in the background.
-		return "(trap '' INT QUIT; unset PATH PWD OLDPWD SHLVL " + TmpLinkVariable +
-			"; export" + variables + "; exec" + quoteAll(command) + ")"
+		return "(trap '' INT QUIT; unset PATH PWD OLDPWD SHLVL; export" + variables + "; exec" + quoteAll(command) + ")"
 	}
 	return p.newSession() + "env -i --" + variables + quoteAll(command)
 }

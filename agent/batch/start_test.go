@@ -17,7 +17,7 @@ func (a *attempt) localCommand(t *testing.T) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(a.shell[0], append(a.shell[1:], path)...)
-	cmd.Env = []string{"PATH=/usr/bin:/bin", "PWD=/", TmpLinkVariable + "=/nowhere"}
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "PWD=/"}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

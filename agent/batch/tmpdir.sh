@@ -18,9 +18,7 @@ fi
 
 # The path of a socket has at most 107 bytes. A link makes a long path short, and the files stay on their disk. It
 # leads to the parent folder, because commands such as find do not follow a link at the end of a path.
-if [ "${#tmp}" -gt 50 ] && [ "${CONSORT_TMP_LINK:-}" -ef "${tmp%/*}" ]; then
-	tmp=$CONSORT_TMP_LINK/${tmp##*/}
-elif [ "${#tmp}" -gt 50 ]; then
+if [ "${#tmp}" -gt 50 ]; then
 	random=$$
 	[ ! -r /proc/sys/kernel/random/uuid ] || read -r random </proc/sys/kernel/random/uuid
 	for place in /tmp /var/tmp /dev/shm; do

@@ -43,10 +43,6 @@ const (
 // IDVariable is the environment variable in which an adapter can give the wrapper the id of its batch job.
 const IDVariable = "CONSORT_BATCH_ID"
 
-// TmpLinkVariable is the environment variable in which an adapter can give the wrapper a short link to the parent of
-// Program.TmpDir. That saves the two processes with which the wrapper makes and removes one.
-const TmpLinkVariable = "CONSORT_TMP_LINK"
-
 // MaxArgument is the greatest length in bytes of one argument or environment variable.
 const MaxArgument = 96 << 10
 

@@ -11,7 +11,6 @@
 //   - watch.go: follow a job to its end, and find running jobs after a restart
 //   - terminate.go: end all processes of a job
 //   - state.go: the state file
-//   - sync.go, tmplink.go: work that is done for the wrapper, which would need a process for it
 //   - sandbox.go, protected.go, confine.go: what a job can access; sandboxstart.go: a sandbox that fails
 //   - process.go, proc.go, memory.go: processes of the machine
 package local
@@ -499,7 +498,6 @@ func (s *System) runLocked(j *job, p *process) {
 // endLocked saves the end of a job and frees its cores and memory. The caller holds mu.
 func (s *System) endLocked(j *job, a batch.Record) {
 	j.end(a)
-	removeTmpLink(j.Spec)
 	s.cores += j.Spec.Resources.TotalCores()
 	s.memory += j.Spec.Resources.MemoryBytes
 	s.saveOrWarn(j)

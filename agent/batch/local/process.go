@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
@@ -59,7 +58,7 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 	}
 
 	// batch.Program.HasLocalEnvironment depends on these variables.
-	env := slices.Concat(markers(spec), makeTmpLink(spec, box), []string{"PATH=/usr/bin:/bin"})
+	env := append(markers(spec), "PATH=/usr/bin:/bin")
 
 	// If the child entered a folder on a file server that hangs, the fork would stop this whole process.
 	pid, err := fork(argv[0], argv, &syscall.ProcAttr{
