@@ -358,7 +358,7 @@ func (a *Attempt) writeWrapper(d *definition.Definition, given definition.ArgvCo
 	if a.rt.Wrapper.KeepRunLimit {
 		p.RunLimit = a.runLimit()
 	}
-	p.Notice, p.HasLocalEnvironment = a.notice(d), a.rt.IsLocal
+	p.Notice, p.IsLocal = a.notice(d), a.rt.IsLocal
 	if stdin := d.Stdin(given); stdin != "" {
 		p.Stdin = filepath.Join(a.dir.work(), stdin)
 	}

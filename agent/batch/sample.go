@@ -33,7 +33,7 @@ var watchText string
 
 // watchScript returns the part of the wrapper that watches the running code. Package local does that itself.
 func (p Program) watchScript() string {
-	if p.HasLocalEnvironment {
+	if p.IsLocal {
 		return ""
 	}
 	return strings.NewReplacer("@STALL@", ticks(stallTime), "@GRACE@", fmt.Sprint(wholeSeconds(killGrace))).

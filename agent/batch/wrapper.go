@@ -73,8 +73,8 @@ type Program struct {
 
 	// Variables are those that the batch system sets for the code, in addition to Env.
 	Variables Variables
-	// HasLocalEnvironment is whether the wrapper gets only the variables that package local sets.
-	HasLocalEnvironment bool
+	// IsLocal is whether package local starts the wrapper.
+	IsLocal bool
 	// RunLimit is the time after which the wrapper ends the code. Time in suspension does not count. 0: no limit, or the
 	// batch system ends the code exactly at its limit.
 	RunLimit time.Duration
@@ -229,7 +229,8 @@ func (p Program) script(dir string) string {
 		"@WORKDIR@", quote(p.WorkDir), "@STDIN@", quote(stdin), "@STDOUT@", quote(p.Stdout), "@STDERR@", quote(p.Stderr),
 		"@REPORTS@", p.reports(environment), "@VARIABLES@", p.Variables.script(),
 		"@TMPDIR@", quote(p.TmpDir), "@SHORTEN@", p.tmpDirScript(), "@LEFTOVERS@", leftoversScript(),
-		"@START@", p.startScript(environment), "@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
+		"@START@", p.newSession()+"env -i --"+environment+` "$mark" "$@"`+quoteAll(p.command()),
+		"@LIMIT@", p.awaitNoticeScript()+limitScript(p.RunLimit),
 		"@SIGNALS@", signalsText+p.noticeScript(), "@MEMORY@", killsText+memoryText, "@WATCH@", p.watchScript(),
 		"@LAUNCHER@", p.launcherScript(), "@SRUN@", quote(p.Srun),
 		"@NEWS@", quote(newsOf(dir)), "@NODES@", nodesText, "@OUTPUTS@", p.outputsScript(),

@@ -57,7 +57,6 @@ func spawn(spec batch.Spec, box *Sandbox) (*process, error) {
 		}
 	}
 
-	// batch.Program.HasLocalEnvironment depends on these variables.
 	env := append(markers(spec), "PATH=/usr/bin:/bin")
 
 	// If the child entered a folder on a file server that hangs, the fork would stop this whole process.
