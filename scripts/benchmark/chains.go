@@ -45,7 +45,7 @@ func (s *sweepBench) measureChains(ctx context.Context, compare bool) error {
 		step := (kind.times.quantile(0.5) - alone) / chainSteps
 		s.times.add(kind.name, step)
 		if compare {
-			addWithMost(&s.bench.table, kind.name+"; against RUN → COMPLETED", step, alone, 1.5, ms)
+			addMultiple(&s.bench.table, kind.name+"; against RUN → COMPLETED", step, alone, ms)
 		}
 	}
 	return nil

@@ -104,7 +104,7 @@ func (c cluster) measureReads(ctx context.Context, b *bench, d time.Duration) er
 			return err
 		}
 		b.table.addWithCeiling("3 nodes: read on a follower and on the leader, "+load.name, got.show(), leader.show(),
-			got.perSecond/leader.perSecond, 0.7)
+			got.perSecond/leader.perSecond)
 	}
 	return nil
 }

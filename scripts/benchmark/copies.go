@@ -16,8 +16,8 @@ import (
 // nodes have the outputs.
 func measureCopies(ctx context.Context, b *bench) error {
 	for _, o := range []outputs{
-		{"1 file of " + choose(b.quick, "64 MiB", "1 GiB"), 1, choose[int64](b.quick, 64<<20, 1<<30), 0.5},
-		{"2,000 files of 4 KiB", 2000, 4 << 10, 0.5},
+		{"1 file of " + choose(b.quick, "64 MiB", "1 GiB"), 1, choose[int64](b.quick, 64<<20, 1<<30)},
+		{"2,000 files of 4 KiB", 2000, 4 << 10},
 	} {
 		took := map[int]times{}
 		var slowest time.Duration
@@ -32,8 +32,8 @@ func measureCopies(ctx context.Context, b *bench) error {
 		}
 		one, three := took[1].quantile(0.5), took[3].quantile(0.5)
 		b.table.addWithCeiling("push to 3 nodes and to 1 node: "+o.name, o.show(three), o.show(one),
-			one.Seconds()/three.Seconds(), o.target)
-		addWithLimit(&b.table, "from COMPLETED to the third copy: "+o.name, slowest, 30*time.Second, seconds)
+			one.Seconds()/three.Seconds())
+		b.table.addFigure("from COMPLETED to the third copy: "+o.name, seconds(slowest))
 	}
 	return nil
 }

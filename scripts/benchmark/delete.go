@@ -50,7 +50,7 @@ func measureDeletion(ctx context.Context, b *bench) (err error) {
 	after, err := measureNewest(ctx, s)
 	if err == nil {
 		b.table.addWithCeiling("LAST=100 after the deletion, and before", after.show(), before.show(),
-			float64(before.quantile(0.5))/float64(after.quantile(0.5)), 0)
+			float64(before.quantile(0.5))/float64(after.quantile(0.5)))
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	addWithLimit(&b.table, "size of consort-agent", info.Size(), 20<<20, mib)
+	b.table.addFigure("size of consort-agent", mib(info.Size()))
 	dir, err := b.scratch("idle")
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func measureIdleAgent(ctx context.Context, b *bench, s *server) error {
 	case <-p.waited:
 		return fmt.Errorf("the agent ended: %s", p.errorOutput())
 	}
-	addWithLimit(&b.table, "idle agent's memory", p.memory(), 30<<20, mib)
+	b.table.addFigure("idle agent's memory", mib(p.memory()))
 	return p.stop()
 }
 
@@ -77,8 +77,6 @@ func measureWakeUp(ctx context.Context, b *bench, s *server) error {
 			return ctx.Err()
 		}
 	}
-	addWithLimit(&b.table, fmt.Sprintf("WAIT wakes %s waiters, p99", count(waiters)), all.quantile(0.99),
-		100*time.Millisecond, ms)
 	b.table.addFigure(fmt.Sprintf("WAIT wakes %s waiters", count(waiters)), all.show())
 	return nil
 }

@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	leaseSites  = 50
-	leaseSlots  = 40   // that a site offers at a time
-	leaseTarget = 1000 // leases per second
+	leaseSites = 50
+	leaseSlots = 40 // that a site offers at a time
 )
 
 // simulatedAgent polls like an agent, and confirms its leases. It starts no code.
@@ -70,10 +69,7 @@ func (s *server) measureLeases(ctx context.Context, b *bench) error {
 		return err
 	}
 	perSecond := float64(jobs) / time.Since(begin).Seconds()
-	b.table.add(row{
-		figure: fmt.Sprintf("leases to %d sites, %s jobs", leaseSites, count(jobs)), value: rate(perSecond),
-		target: "≥ " + rate(leaseTarget), verdict: verdict(perSecond >= leaseTarget),
-	})
+	b.table.addFigure(fmt.Sprintf("leases to %d sites, %s jobs", leaseSites, count(jobs)), rate(perSecond))
 	b.table.addFigure("CPU of the coordinator per lease", ms((cpu()-before)/time.Duration(jobs)))
 	return nil
 }

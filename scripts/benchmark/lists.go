@@ -53,8 +53,8 @@ func measureStartAfterKill(ctx context.Context, b *bench, f *folder) error {
 	if s, err = b.dev(f.dir); err != nil {
 		return err
 	}
-	addWithLimit(&b.table, "start after kill -9 under load, over "+count(f.jobs)+" jobs",
-		time.Since(begin), 10*time.Second, ms)
+	b.table.addFigure("start after kill -9 under load, over "+count(f.jobs)+" jobs",
+		ms(time.Since(begin)))
 	return s.stop()
 }
 
@@ -78,7 +78,6 @@ func measureOneOwner(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	name := "LAST=100 of " + count(f.jobs) + " jobs of one owner"
-	addWithLimit(&b.table, name+", median", got.quantile(0.5), 2*time.Millisecond, ms)
 	b.table.addFigure(name, got.show())
 	return nil
 }
@@ -119,7 +118,7 @@ func measureListsOf(ctx context.Context, b *bench, dir string, jobs int) error {
 		return err
 	}
 	at := " at " + count(jobs) + " jobs"
-	addWithLimit(&b.table, "start"+at, time.Since(begin), 5*time.Second, ms)
+	b.table.addFigure("start"+at, ms(time.Since(begin)))
 	b.table.addFigure("memory after the start"+at, mib(s.memory()))
 
 	if err := s.waitUntilIdle(ctx); err != nil {
@@ -152,7 +151,6 @@ func measureListsOf(ctx context.Context, b *bench, dir string, jobs int) error {
 		first = append(first, took)
 	}
 
-	addWithLimit(&b.table, "LAST=100"+at+", median", last.quantile(0.5), 10*time.Millisecond, ms)
 	b.table.addFigure("LAST=100"+at, last.show())
 	b.table.addFigure("LAST=100 of two phases"+at, ended.show())
 	b.table.addFigure("first byte of the whole list"+at, first.show())

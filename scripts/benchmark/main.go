@@ -1,7 +1,5 @@
 // Command benchmark measures the programs of Consort on this machine. It prints a table with the results and, for many
 // of them, the best that the machine can do, measured in the same run. docs/reference/benchmarks.md explains the figures.
-//
-// It is not a test: if a target is missed, the table shows it, but the exit status is 0.
 package main
 
 import (

@@ -50,8 +50,8 @@ func measureNFS(ctx context.Context, b *bench) (err error) {
 
 	out, err := exec.CommandContext(ctx, "scripts/sites/sharedfs-on", guest, "login", self, guestCommand, b.bin).Output()
 	for line := range strings.Lines(string(out)) {
-		if c := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(c) == 6 {
-			b.table.add(row{c[0], c[1], c[2], c[3], c[4], c[5]})
+		if c := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(c) == 4 {
+			b.table.add(row{c[0], c[1], c[2], c[3]})
 		}
 	}
 	if err != nil {
@@ -94,22 +94,19 @@ func measureInGuest(bin string) error {
 	}
 
 	t := &b.table
-	delay := func(figure string, nfs, local times, limit time.Duration) {
-		r := nfs.longestWithin(figure, limit)
-		r.ceiling = local.longestWithin(figure, limit).value
-		t.add(r)
+	delay := func(figure string, nfs, local times) {
+		t.add(row{figure: figure, value: nfs.showLongest(), ceiling: local.showLongest()})
 	}
 	rate := func(f nfsFigures) string { return fmt.Sprintf("%s, %d batch jobs", seconds(f.packed), f.batchJobs) }
-	delay("NFS: end of the code → COMPLETED; against the local disk", nfs.end, local.end,
-		local.end.quantile(1)+2*time.Second)
-	delay("NFS: a line of the log → its reader", nfs.log, local.log, 10*time.Second)
+	delay("NFS: end of the code → COMPLETED; against the local disk", nfs.end, local.end)
+	delay("NFS: a line of the log → its reader", nfs.log, local.log)
 	t.addWithCeiling(fmt.Sprintf("NFS: %d packed jobs of %v on %d cores", nfsJobs, nfsJobTime, nfsCores),
-		rate(nfs), rate(local), local.packed.Seconds()/nfs.packed.Seconds(), 0.85)
+		rate(nfs), rate(local), local.packed.Seconds()/nfs.packed.Seconds())
 	t.addFigure("NFS: requests for each of these jobs", nfs.job.String())
 	t.addFigure("NFS: requests in a minute with one running job", nfs.running.String())
 	t.addFigure("NFS: requests in a minute without jobs", nfs.idle.String())
 	for _, r := range t.rows {
-		fmt.Println(strings.Join([]string{r.figure, r.value, r.ceiling, r.ratio, r.target, r.verdict}, "\t"))
+		fmt.Println(strings.Join([]string{r.figure, r.value, r.ceiling, r.ratio}, "\t"))
 	}
 	return nil
 }

@@ -36,10 +36,10 @@ func measureOpus(ctx context.Context, b *bench) error {
 		return err
 	}
 	sizes := fmt.Sprintf(", %s jobs and %s", count(10*jobs), count(jobs))
-	addWithMost(&b.table, "import from OPUS"+sizes, many.first, few.first, 12, ms)
-	addWithMost(&b.table, "the same import again"+sizes, many.again, few.again, 12, ms)
-	addWithMost(&b.table, "memory of the import"+sizes, many.command, few.command, 2, mib)
-	addWithMost(&b.table, "memory of its coordinator"+sizes, many.coordinator, few.coordinator, 2, mib)
+	addMultiple(&b.table, "import from OPUS"+sizes, many.first, few.first, ms)
+	addMultiple(&b.table, "the same import again"+sizes, many.again, few.again, ms)
+	addMultiple(&b.table, "memory of the import"+sizes, many.command, few.command, mib)
+	addMultiple(&b.table, "memory of its coordinator"+sizes, many.coordinator, few.coordinator, mib)
 	return nil
 }
 

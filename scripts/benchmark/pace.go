@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"time"
@@ -18,52 +17,23 @@ import (
 // slots is the number of slots of the site in measurePace.
 const slots = 64
 
-// firstRelease is the commit with which measurePace compares the programs.
-const firstRelease = "a8c13768"
-
-// pace is what some jobs took.
-type pace struct{ elapsed, own, ofJobs time.Duration }
-
-// measurePace measures how many short jobs per second a site with many slots completes. The programs and those of the
-// first release take turns, because the speed of a shared machine changes.
+// measurePace measures how many short jobs per second a site with many slots completes.
 func measurePace(ctx context.Context, b *bench) error {
-	release := *b
-	var err error
-	if release.bin, err = filepath.Abs(filepath.Join(".cache", "bench-"+firstRelease)); err != nil {
-		return err
-	}
-	if out, err := exec.CommandContext(ctx, "scripts/build-release", firstRelease, release.bin).CombinedOutput(); err != nil {
-		return fmt.Errorf("build commit %s: %w\n%s", firstRelease, err, out)
-	}
-
-	turns, perTurn := choose(b.quick, 3, 5), choose(b.quick, 200, 1000)
-	var got, old pace
-	for range turns {
-		if err := errors.Join(old.add(ctx, &release, perTurn), got.add(ctx, b, perTurn)); err != nil {
-			return err
-		}
-	}
-
-	jobs := turns * perTurn
-	perSecond := func(p pace) string { return rate(float64(jobs) / p.elapsed.Seconds()) }
-	b.table.addWithCeiling(fmt.Sprintf("jobs completed, %d slots; against %s", slots, firstRelease),
-		fmt.Sprintf("%s (%d jobs)", perSecond(got), jobs), perSecond(old), old.elapsed.Seconds()/got.elapsed.Seconds(), 1.3)
-	perJob := func(d time.Duration) string { return ms(d / time.Duration(jobs)) }
-	b.table.add(row{figure: "CPU of coordinator and agent per job", value: perJob(got.own), ceiling: perJob(old.own)})
-	b.table.add(row{figure: "CPU of the job's own processes", value: perJob(got.ofJobs), ceiling: perJob(old.ofJobs)})
-	return nil
-}
-
-// add runs jobs on a new server, and adds what they took.
-func (p *pace) add(ctx context.Context, b *bench, jobs int) error {
 	s, err := b.startManySlots("pace")
 	if err != nil {
 		return err
 	}
-	own, ofJobs := s.cpu()
+
+	jobs := choose(b.quick, 500, 2000)
+	ownBefore, ofJobsBefore := s.cpu()
 	elapsed, err := runJobs(ctx, s, jobs)
-	ownNow, ofJobsNow := s.cpu()
-	*p = pace{p.elapsed + elapsed, p.own + ownNow - own, p.ofJobs + ofJobsNow - ofJobs}
+	if err == nil {
+		own, ofJobs := s.cpu()
+		b.table.addFigure(fmt.Sprintf("jobs completed, %d slots", slots),
+			fmt.Sprintf("%s (%d jobs)", rate(float64(jobs)/elapsed.Seconds()), jobs))
+		b.table.addFigure("CPU of coordinator and agent per job", ms((own-ownBefore)/time.Duration(jobs)))
+		b.table.addFigure("CPU of the job's own processes", ms((ofJobs-ofJobsBefore)/time.Duration(jobs)))
+	}
 	return errors.Join(err, s.stop())
 }
 

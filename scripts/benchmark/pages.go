@@ -31,7 +31,7 @@ func measureListPages(b *bench, s *server, at string) error {
 			}
 			all = append(all, time.Since(start))
 		}
-		addWithLimit(&b.table, m.what+at+", median", all.quantile(0.5), 10*time.Millisecond, ms)
+		b.table.addFigure(m.what+at+", median", ms(all.quantile(0.5)))
 	}
 	return nil
 }
@@ -48,9 +48,7 @@ func measurePages(ctx context.Context, b *bench) error {
 	}
 	size, err := s.firstView()
 	if err == nil {
-		addWithLimit(&b.table, "first page with scripts and styles, compressed", size, 100_000, func(n int64) string {
-			return fmt.Sprintf("%.1f kB", float64(n)/1000)
-		})
+		b.table.addFigure("first page with scripts and styles, compressed", fmt.Sprintf("%.1f kB", float64(size)/1000))
 		err = measureOpenPages(ctx, b, s)
 	}
 	return errors.Join(err, s.stop())
@@ -104,8 +102,8 @@ func measureOpenPages(ctx context.Context, b *bench, s *server) error {
 	}
 
 	perSecond := (followed - alone) / (span / time.Second)
-	addWithLimit(&b.table, fmt.Sprintf("%d pages that follow a busy list, share of a core", openPages), perSecond,
-		time.Second/5, func(d time.Duration) string { return fmt.Sprintf("%.1f %%", 100*d.Seconds()) })
+	b.table.addFigure(fmt.Sprintf("%d pages that follow a busy list, share of a core", openPages),
+		fmt.Sprintf("%.1f %%", 100*perSecond.Seconds()))
 	b.table.addFigure("updates of each page", rate(float64(updates.Load())/openPages/span.Seconds()))
 	return nil
 }

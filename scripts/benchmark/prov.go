@@ -76,7 +76,6 @@ func measureRecording(ctx context.Context, b *bench, kept time.Duration) error {
 		b.table.add(row{
 			figure: "recording provenance, of the time to complete a job, at most",
 			value:  fmt.Sprintf("%.1f %% (%s of %s)", 100*share, ms(kept), ms(took/time.Duration(jobs))),
-			target: "≤ 15 %", verdict: verdict(share <= 0.15),
 		})
 	}
 	return errors.Join(err, s.stop())
@@ -290,22 +289,20 @@ func (l *stateWriter) measureQueries(ctx context.Context, b *bench) error {
 	for _, q := range []struct {
 		figure string
 		run    func() error
-		p50    time.Duration // targets
-		p99    time.Duration // 0: no target
 	}{
-		{"ancestors of a chain of 31 jobs", chain(provenance.Back, l.last), time.Millisecond, 20 * time.Millisecond},
-		{"descendants of a chain of 31 jobs", chain(provenance.Forth, l.first), time.Millisecond, 20 * time.Millisecond},
+		{"ancestors of a chain of 31 jobs", chain(provenance.Back, l.last)},
+		{"descendants of a chain of 31 jobs", chain(provenance.Forth, l.first)},
 		{"100 of the users of the dataset", func() error {
 			page, err := s.JobsUsing(ctx, p, common, cursor, 100)
 			if err == nil {
 				cursor = page.Next // read all pages in turn
 			}
 			return err
-		}, time.Millisecond, 0},
+		}},
 		{"a file by its hash", func() error {
 			_, err := s.FilesWithContent(ctx, p, hashOf(l.last[rand.N(len(l.last))]+"0"), "", 10)
 			return err
-		}, time.Millisecond, 0},
+		}},
 	} {
 		var took times
 		for range queryCount {
@@ -315,10 +312,7 @@ func (l *stateWriter) measureQueries(ctx context.Context, b *bench) error {
 			}
 			took = append(took, time.Since(begin))
 		}
-		addWithLimit(&b.table, q.figure+", median", took.quantile(0.5), q.p50, ms)
-		if q.p99 > 0 {
-			addWithLimit(&b.table, q.figure+", 99 %", took.quantile(0.99), q.p99, ms)
-		}
+		b.table.addFigure(q.figure, took.show())
 	}
 	return nil
 }

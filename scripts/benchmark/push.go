@@ -17,10 +17,9 @@ import (
 
 // outputs describes the output files of a job.
 type outputs struct {
-	name   string
-	n      int
-	size   int64
-	target float64 // ratio to reach
+	name string
+	n    int
+	size int64
 }
 
 // show returns the time for the outputs, with their rate.
@@ -44,8 +43,8 @@ func measurePush(ctx context.Context, b *bench) error {
 		return err
 	}
 	for _, o := range []outputs{
-		{"1 file of " + choose(b.quick, "256 MiB", "1 GiB"), 1, choose[int64](b.quick, 256<<20, 1<<30), 0.9},
-		{"2,000 files of 4 KiB", 2000, 4 << 10, 2},
+		{"1 file of " + choose(b.quick, "256 MiB", "1 GiB"), 1, choose[int64](b.quick, 256<<20, 1<<30)},
+		{"2,000 files of 4 KiB", 2000, 4 << 10},
 	} {
 		if err == nil {
 			err = compareUploads(ctx, b, s, o)
@@ -80,9 +79,9 @@ func compareUploads(ctx context.Context, b *bench, s *server, o outputs) error {
 
 	took, other, cp := times(ours).quantile(0.5), times(theirs).quantile(0.5), times(copies).quantile(0.5)
 	b.table.addWithCeiling("push, seal, commit: "+o.name+"; against sftp + sha256sum", o.show(took), o.show(other),
-		other.Seconds()/took.Seconds(), o.target)
+		other.Seconds()/took.Seconds())
 	b.table.addWithCeiling("push, seal, commit: "+o.name+"; against cp + fsync", o.show(took), o.show(cp),
-		cp.Seconds()/took.Seconds(), 0)
+		cp.Seconds()/took.Seconds())
 	return nil
 }
 

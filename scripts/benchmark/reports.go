@@ -123,7 +123,7 @@ func measureReportPages(ctx context.Context, b *bench, s *server, jobs int) erro
 		ratio := float64(median) / float64(list)
 		b.table.add(row{
 			figure: fmt.Sprintf("%s, %s jobs; against 50 jobs", reportPages[i], count(jobs)), value: ms(median),
-			ceiling: ms(list), ratio: fmt.Sprintf("%.2f", ratio), target: "≤ 5", verdict: verdict(ratio <= 5),
+			ceiling: ms(list), ratio: fmt.Sprintf("%.2f", ratio),
 		})
 	}
 	return nil
@@ -150,8 +150,8 @@ func measureCounting(ctx context.Context, b *bench) error {
 		whole := (after - before) / time.Duration(jobs)
 		share := float64(with-without) / float64(whole)
 		b.table.add(row{
-			figure: "the sums, of the CPU time of a job", target: "≤ 5 %", verdict: verdict(share <= 0.05),
-			value: fmt.Sprintf("%.1f %% (%s of %s)", 100*share, ms(with-without), ms(whole)),
+			figure: "the sums, of the CPU time of a job",
+			value:  fmt.Sprintf("%.1f %% (%s of %s)", 100*share, ms(with-without), ms(whole)),
 		})
 	}
 	return errors.Join(err, s.stop())

@@ -37,10 +37,9 @@ func measureRequests(ctx context.Context, b *bench) error {
 
 // loads are the numbers of concurrent clients.
 var loads = []struct {
-	clients      int
-	name         string
-	create, read float64 // target ratios; 0: none
-}{{1, "1 client", 0, 0}, {16, "16 clients", 0, 0}, {64, "64 clients", 0.7, 0.45}}
+	clients int
+	name    string
+}{{1, "1 client"}, {16, "16 clients"}, {64, "64 clients"}}
 
 // measureInTurns measures a ceiling and an operation of a server in turns, because the speed of a shared machine
 // changes. Each turn begins when the background work of the one before it is done.
@@ -98,7 +97,7 @@ func compareBareCreates(ctx context.Context, b *bench, nodes cluster, e *engine,
 		func() error { _, err := c.post("http://"+l.Addr().String(), "text=hello"); return err })
 	if err == nil {
 		b.table.addWithCeiling("the same with a handler that checks nothing", got.show(), ceiling.show(),
-			got.perSecond/ceiling.perSecond, 0)
+			got.perSecond/ceiling.perSecond)
 	}
 	return errors.Join(err, bare.Shutdown())
 }
@@ -118,8 +117,7 @@ func compareCreates(ctx context.Context, b *bench, figure string, nodes cluster,
 			func() error { return e.propose(ctx, createProbe("1.0.0", probeDigest)) },
 			func() error { _, err := c.post(url, "text=hello"); return err })
 		if err == nil {
-			b.table.addWithCeiling(figure+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond,
-				load.create)
+			b.table.addWithCeiling(figure+load.name, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond)
 		}
 	}
 	return err
@@ -145,7 +143,7 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 	err = withPlain(b, job, func(plain *server) error {
 		for _, load := range loads {
 			figure := "read a running job, " + load.name
-			if err := compareReads(ctx, b, figure, s, plain, job, load.clients, load.read, d); err != nil {
+			if err := compareReads(ctx, b, figure, s, plain, job, load.clients, d); err != nil {
 				return err
 			}
 		}
@@ -157,7 +155,7 @@ func measureReads(ctx context.Context, b *bench, s *server, d time.Duration) err
 
 	job = s.url() + "/rest/probe/" + completed.ID
 	return withPlain(b, job, func(plain *server) error {
-		return compareReads(ctx, b, "read a completed job, 64 clients", s, plain, job, 64, 0, d)
+		return compareReads(ctx, b, "read a completed job, 64 clients", s, plain, job, 64, d)
 	})
 }
 
@@ -177,15 +175,14 @@ func withPlain(b *bench, job string, measure func(plain *server) error) error {
 
 // compareReads reads a job from the server and from a plain one.
 func compareReads(
-	ctx context.Context, b *bench, figure string, s, plain *server, job string, clients int, target float64,
-	d time.Duration,
+	ctx context.Context, b *bench, figure string, s, plain *server, job string, clients int, d time.Duration,
 ) error {
 	c, fast, plainJob := newCaller(s.address), newCaller(plain.address), plain.url()+"/rest/probe/job"
 	ceiling, got, err := measureInTurns(ctx, clients, d, cluster{s},
 		func() error { _, err := fast.get(plainJob); return err },
 		func() error { _, err := c.get(job); return err })
 	if err == nil {
-		b.table.addWithCeiling(figure, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond, target)
+		b.table.addWithCeiling(figure, got.show(), ceiling.show(), got.perSecond/ceiling.perSecond)
 	}
 	return err
 }

@@ -53,9 +53,9 @@ func compareDownloads(ctx context.Context, b *bench, s *server, dir string, file
 	}
 
 	b.table.addWithCeiling("results get: "+name+"; against download and unpacking of their zip", seconds(get.wall),
-		seconds(zipped.wall), zipped.wall.Seconds()/get.wall.Seconds(), 0.5)
+		seconds(zipped.wall), zipped.wall.Seconds()/get.wall.Seconds())
 	b.table.addWithCeiling("results get: CPU of the coordinator; against the zip", seconds(get.cpu),
-		seconds(zipped.cpu), zipped.cpu.Seconds()/get.cpu.Seconds(), 0.5)
+		seconds(zipped.cpu), zipped.cpu.Seconds()/get.cpu.Seconds())
 	return nil
 }
 

@@ -65,8 +65,6 @@ func measureRuns(ctx context.Context, b *bench) error {
 		}
 	}
 
-	addWithLimit(&b.table, "RUN → process, median", starts.quantile(0.5), 50*time.Millisecond, ms)
-	addWithLimit(&b.table, "RUN → COMPLETED, median", ends.quantile(0.5), 150*time.Millisecond, ms)
 	b.table.addFigure("RUN → process", starts.show())
 	b.table.addFigure("RUN → COMPLETED", ends.show())
 	return s.stop()

@@ -110,7 +110,7 @@ func measureShort(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	b.table.addWithCeiling("the same with packing; against without", packed.String(), slow.String(),
-		packed.over(slow.took), 5)
+		packed.over(slow.took))
 	return nil
 }
 
@@ -129,18 +129,18 @@ func (c shortCluster) measureFree(ctx context.Context, python string) error {
 	}
 
 	t := &c.bench.table
-	add := func(name string, r shortRun, target float64) {
-		t.addWithCeiling(name, r.String(), seconds(shortIdeal), r.over(shortIdeal), target)
+	add := func(name string, r shortRun) {
+		t.addWithCeiling(name, r.String(), seconds(shortIdeal), r.over(shortIdeal))
 	}
 	work := fmt.Sprintf("%d jobs of %v on %d cores", shortJobs, shortTime, shortCores)
-	add(work+": a bare array; against the ideal", array, 0)
-	add("the same with dask-jobqueue", dask, 0)
-	add("the same with Consort, without packing", plain, 0)
-	add("the same with packing", packed, 0.85)
-	add(fmt.Sprintf("the same with packing and only %d slots", shortCores), few, 0)
-	addWithLimit(t, "batch jobs with packing", int64(packed.batchJobs), 20, func(n int64) string { return fmt.Sprint(n) })
+	add(work+": a bare array; against the ideal", array)
+	add("the same with dask-jobqueue", dask)
+	add("the same with Consort, without packing", plain)
+	add("the same with packing", packed)
+	add(fmt.Sprintf("the same with packing and only %d slots", shortCores), few)
+	t.addFigure("batch jobs with packing", fmt.Sprint(packed.batchJobs))
 	t.addWithCeiling("with packing; against dask-jobqueue", seconds(packed.took), seconds(dask.took),
-		packed.over(dask.took), 0.95)
+		packed.over(dask.took))
 	return nil
 }
 

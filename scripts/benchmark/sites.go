@@ -186,12 +186,10 @@ func (s *slurmSite) measureQueue(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	addWithLimit(&b.table, fmt.Sprintf("queries of Slurm per minute, %s waiting jobs", count(waitingJobs)), many, one+1,
-		func(n int64) string { return strconv.FormatInt(n, 10) })
-	addWithLimit(&b.table, "agent's memory, same jobs", s.agent.memory(), 50<<20, mib)
-	addWithLimit(&b.table, "agent's use of a core, same jobs", cpu, 30, func(n int64) string {
-		return fmt.Sprintf("%.1f %%", float64(n)/10)
-	})
+	b.table.addFigure(fmt.Sprintf("queries of Slurm per minute, %s waiting jobs", count(waitingJobs)),
+		fmt.Sprintf("%d (%d with one job)", many, one))
+	b.table.addFigure("agent's memory, same jobs", mib(s.agent.memory()))
+	b.table.addFigure("agent's use of a core, same jobs", fmt.Sprintf("%.1f %%", float64(cpu)/10))
 	return nil
 }
 

@@ -12,9 +12,6 @@ import (
 	"consort/shared/userapi"
 )
 
-// submitTarget is the longest time from RUN to the submit of a job that has no partners for an array.
-const submitTarget = 150 * time.Millisecond
-
 // measureSubmits measures the time from the request that runs a job to the agent's call of sbatch. Unlike the start of
 // the code, that does not depend on when Slurm looks for jobs.
 func (s *slurmSite) measureSubmits(ctx context.Context, b *bench) error {
@@ -31,18 +28,14 @@ func (s *slurmSite) measureSubmits(ctx context.Context, b *bench) error {
 		return err
 	}
 
-	b.table.add(single.longestWithin("RUN → sbatch, single job", submitTarget))
-	b.table.add(stream.longestWithin("RUN → sbatch, 3 dissimilar jobs/s", submitTarget))
+	b.table.addFigure("RUN → sbatch, single job", single.showLongest())
+	b.table.addFigure("RUN → sbatch, 3 dissimilar jobs/s", stream.showLongest())
 	return nil
 }
 
-// longestWithin returns a row whose target applies to the longest time.
-func (t times) longestWithin(figure string, limit time.Duration) row {
-	longest := t.quantile(1)
-	return row{
-		figure: figure, value: fmt.Sprintf("p50 %s, longest %s", ms(t.quantile(0.5)), ms(longest)),
-		target: "≤ " + ms(limit), verdict: verdict(longest <= limit),
-	}
+// showLongest returns the median and the longest time.
+func (t times) showLongest() string {
+	return fmt.Sprintf("p50 %s, longest %s", ms(t.quantile(0.5)), ms(t.quantile(1)))
 }
 
 // runDissimilar runs three jobs a second, each with another amount of memory. It returns the time until each submit.

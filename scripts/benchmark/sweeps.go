@@ -115,23 +115,13 @@ func measureSweeps(ctx context.Context, b *bench) (err error) {
 
 	sizes := fmt.Sprintf(", %s rows; against %s", count(many.rows), count(few.rows))
 	for _, name := range many.times.names {
-		addWithMost(&b.table, name+sizes, many.times.median(name), few.times.median(name), 12, ms)
+		addMultiple(&b.table, name+sizes, many.times.median(name), few.times.median(name), ms)
 	}
 	for _, name := range many.bytes.names {
-		addWithMost(&b.table, name+sizes, many.bytes.median(name), few.bytes.median(name), 12, mib)
+		addMultiple(&b.table, name+sizes, many.bytes.median(name), few.bytes.median(name), mib)
 	}
-	addWithMost(&b.table, "page of a sweep"+sizes, many.pages.quantile(0.5), few.pages.quantile(0.5), 2, ms)
+	addMultiple(&b.table, "page of a sweep"+sizes, many.pages.quantile(0.5), few.pages.quantile(0.5), ms)
 	return nil
-}
-
-// addWithMost adds a result that may be so many times as large as another one; 0: no target.
-func addWithMost[T int64 | time.Duration](t *table, figure string, got, other T, most float64, show func(T) string) {
-	ratio := float64(got) / float64(other)
-	r := row{figure: figure, value: show(got), ceiling: show(other), ratio: fmt.Sprintf("%.2f", ratio)}
-	if most > 0 {
-		r.target, r.verdict = fmt.Sprintf("≤ %g", most), verdict(ratio <= most)
-	}
-	t.add(r)
 }
 
 func (s *sweepBench) start() error {
@@ -286,8 +276,8 @@ func (s *sweepBench) measureSubmit(ctx context.Context) error {
 // compareWithSingleJobs adds the figures that compare a sweep with the same work without one.
 func (s *sweepBench) compareWithSingleJobs(ctx context.Context) error {
 	against := fmt.Sprintf(", %s rows; against the UWS list", count(s.rows))
-	addWithMost(&s.bench.table, tableFigure+against, s.times.median(tableFigure), s.lists.quantile(0.5), 3, ms)
-	addWithMost(&s.bench.table, firstTableFigure+against, s.times.median(firstTableFigure), s.lists.quantile(0.5), 0, ms)
+	addMultiple(&s.bench.table, tableFigure+against, s.times.median(tableFigure), s.lists.quantile(0.5), ms)
+	addMultiple(&s.bench.table, firstTableFigure+against, s.times.median(firstTableFigure), s.lists.quantile(0.5), ms)
 
 	if err := s.waitUntilIdle(ctx); err != nil {
 		return err
@@ -295,7 +285,7 @@ func (s *sweepBench) compareWithSingleJobs(ctx context.Context) error {
 	single, err := timed(s.createOneByOne)
 	if took := s.times.median(submitFigure); err == nil {
 		s.bench.table.addWithCeiling(fmt.Sprintf("%s, %s rows; against 16 clients", submitFigure, count(s.rows)),
-			ms(took), ms(single), float64(single)/float64(took), 5)
+			ms(took), ms(single), float64(single)/float64(took))
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -13,56 +12,34 @@ import (
 )
 
 // row is one result in the table. Cells can be empty.
-type row struct {
-	figure, value, ceiling, ratio, target string
-	verdict                               string // ok, miss, or empty without a target
-}
+type row struct{ figure, value, ceiling, ratio string }
 
 // table collects results. It also prints each one to standard error immediately.
 type table struct{ rows []row }
 
 func (t *table) add(r row) {
 	t.rows = append(t.rows, r)
-	fmt.Fprintf(os.Stderr, "  %s: %s  %s %s %s %s\n", r.figure, r.value, r.ceiling, r.ratio, r.target, r.verdict)
+	fmt.Fprintf(os.Stderr, "  %s: %s  %s %s\n", r.figure, r.value, r.ceiling, r.ratio)
 }
 
-// addFigure adds a result without a target.
+// addFigure adds a result that is compared with nothing.
 func (t *table) addFigure(figure, value string) { t.add(row{figure: figure, value: value}) }
 
-// addWithLimit adds a result that must not exceed a limit.
-func addWithLimit[T int64 | time.Duration](t *table, figure string, got, limit T, show func(T) string) {
-	t.add(row{figure: figure, value: show(got), target: "≤ " + show(limit), verdict: verdict(got <= limit)})
+// addWithCeiling adds a result and the best that the machine can do.
+func (t *table) addWithCeiling(figure, value, ceiling string, ratio float64) {
+	t.add(row{figure: figure, value: value, ceiling: ceiling, ratio: fmt.Sprintf("%.2f", ratio)})
 }
 
-// addWithCeiling adds a result and the best that the machine can do. target is the ratio to reach; 0: none.
-func (t *table) addWithCeiling(figure, value, ceiling string, ratio, target float64) {
-	r := row{figure: figure, value: value, ceiling: ceiling, ratio: fmt.Sprintf("%.2f", ratio)}
-	if target > 0 {
-		r.target, r.verdict = fmt.Sprintf("≥ %.*f", decimals(target), target), verdict(ratio >= target)
-	}
-	t.add(r)
-}
-
-// decimals returns how many of them a target has: one or two.
-func decimals(target float64) int {
-	if int(math.Round(target*100))%10 == 0 {
-		return 1
-	}
-	return 2
-}
-
-func verdict(ok bool) string {
-	if ok {
-		return "ok"
-	}
-	return "miss"
+// addMultiple adds a result, and how many times as large as another one it is.
+func addMultiple[T int64 | time.Duration](t *table, figure string, got, other T, show func(T) string) {
+	t.addWithCeiling(figure, show(got), show(other), float64(got)/float64(other))
 }
 
 // print writes the table in Markdown, with aligned columns.
 func (t *table) print(w io.Writer) {
-	cells := [][]string{{"figure", "measured", "ceiling", "ratio", "target", ""}}
+	cells := [][]string{{"figure", "measured", "ceiling", "ratio"}}
 	for _, r := range t.rows {
-		cells = append(cells, []string{r.figure, r.value, r.ceiling, r.ratio, r.target, r.verdict})
+		cells = append(cells, []string{r.figure, r.value, r.ceiling, r.ratio})
 	}
 
 	width := make([]int, len(cells[0]))

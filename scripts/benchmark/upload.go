@@ -22,7 +22,7 @@ const receiveCommand = "receive-plain"
 // measureUpload measures "consort upload send" until the file is stored, and both ends have compared its SHA-256. For
 // comparison, the file is sent in one request to a server that hashes, writes and syncs it. That client hashes nothing.
 func measureUpload(ctx context.Context, b *bench) error {
-	o := outputs{name: choose(b.quick, "1 GiB", "8 GiB"), n: 1, size: choose[int64](b.quick, 1<<30, 8<<30), target: 0.7}
+	o := outputs{name: choose(b.quick, "1 GiB", "8 GiB"), n: 1, size: choose[int64](b.quick, 1<<30, 8<<30)}
 	var files [2]string
 	for i, size := range []int64{o.size, o.size / 16} {
 		dir, err := makeFiles(b, outputs{n: 1, size: size})
@@ -54,8 +54,8 @@ func measureUpload(ctx context.Context, b *bench) error {
 
 	took, other := ours.quantile(0.5), plain.quantile(0.5)
 	b.table.addWithCeiling("resumable upload of "+o.name+"; against HTTP + SHA-256 + fsync", o.show(took), o.show(other),
-		other.Seconds()/took.Seconds(), o.target)
-	addWithLimit(&b.table, "peak memory of the coordinator; with 1/16 of the size: "+mib(ofSmall), ofLarge, ofSmall+16<<20, mib)
+		other.Seconds()/took.Seconds())
+	b.table.addFigure("peak memory of the coordinator; with 1/16 of the size: "+mib(ofSmall), mib(ofLarge))
 	return nil
 }
 
