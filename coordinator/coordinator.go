@@ -335,8 +335,8 @@ func (s *Server) buildJobs(guard *auth.Guard) (err error) {
 		Now: s.log.now, SFTP: s.sftpAddresses, LogKey: s.secret.Key("logs"), Node: s.identity.Node, Port: s.port,
 		SilenceLimits: s.cfg.SilenceLimits, ConfirmWithin: s.cfg.ConfirmWithin, Overrun: s.cfg.Overrun, PagesURL: s.pagesURL,
 		WallClock: s.cfg.WallClock, Progress: s.progress,
-		MostMemory: func(needs *shape.Needs, wanted int64, features []string) int64 {
-			return s.scheduler.MostMemory(needs, wanted, features) // the scheduler is built later
+		MostMemory: func(needs *shape.Needs, wanted int64) int64 {
+			return s.scheduler.MostMemory(needs, wanted) // the scheduler is built later
 		},
 		HasOtherSite: func(needs *shape.Needs, site string, mayWait bool) bool {
 			return s.scheduler.HasOtherSite(needs, site, mayWait)

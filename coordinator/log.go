@@ -53,7 +53,7 @@ type replicatedLog struct {
 // the command names are safe before it enters the log. A command of a higher feature level does not enter it, because
 // nodes with an older program would stop.
 func (l *replicatedLog) Propose(ctx context.Context, c *command.Command) (*command.Result, error) {
-	if c.NeededLevel() > l.level() {
+	if c.RefusalAt(l.level()) != nil {
 		if err := l.WaitRead(ctx); err != nil { // the level may have just risen
 			return nil, err
 		}

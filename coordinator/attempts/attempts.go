@@ -92,7 +92,7 @@ type Config struct {
 	// SFTP gives the addresses that sites push to, as they are now.
 	SFTP func() []siteapi.SFTP
 	// MostMemory is shape.Needs.MostMemory for the sites that are online, with the coordinators' rules.
-	MostMemory func(needs *shape.Needs, wanted int64, features []string) int64
+	MostMemory func(needs *shape.Needs, wanted int64) int64
 	// HasOtherSite reports whether a job that has failed at a site would go to another one: now, or if it may
 	// wait, after a pause of that site.
 	HasOtherSite func(needs *shape.Needs, site string, mayWait bool) bool

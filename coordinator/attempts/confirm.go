@@ -70,7 +70,7 @@ func (s *Service) grantPart(
 // energyOf returns the factors of a site's policy, if it has valid ones and the feature level has a place for them.
 func (s *Service) energyOf(site string) *command.Energy {
 	e := s.cfg.Presence.Poll(site).Energy
-	if e == nil || s.cfg.State.Level() < command.LevelOperations {
+	if e == nil || s.cfg.State.Level() < command.LevelSecondRelease {
 		return nil
 	}
 	if key, _ := e.Problem(); key != "" {

@@ -38,7 +38,7 @@ func (s *Service) mayHaveCredentials(site string, l *siteapi.Lease) bool {
 
 // isKeyExposed reports whether a site says that its jobs can get its key, and the feature level has a place for that.
 func (s *Service) isKeyExposed(site string) bool {
-	return s.cfg.Presence.Poll(site).Unprotected != "" && s.cfg.State.Level() >= command.LevelData
+	return s.cfg.Presence.Poll(site).Unprotected != "" && s.cfg.State.Level() >= command.LevelSecondRelease
 }
 
 // Credential returns a credential of the job's owner to the site that prepares the attempt, if an input needs it and the

@@ -79,7 +79,7 @@ func facts(f siteapi.Facts) *command.Facts {
 
 // fitToLevel removes the facts for which a feature level has no place. It keeps the beginning of the notes.
 func fitToLevel(f *command.Facts, level uint32) {
-	if level < command.LevelFolders && len(f.GetNotes()) > 0 {
+	if level < command.LevelSecondRelease && len(f.GetNotes()) > 0 {
 		f.Reason, f.Notes = command.Clip(cmp.Or(f.Reason, strings.Join(f.Notes, "; ")), maxReason), nil
 	}
 	if level < command.LevelThirdRelease && f.GetUsage() != nil {

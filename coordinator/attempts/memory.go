@@ -48,9 +48,8 @@ func (s *Service) raiseMemory(ctx context.Context, a Attempt, r *siteapi.FailReq
 	if !s.cfg.Presence.IsOnline(a.Site) { // a new leader does not know yet what sites can give
 		return nil, fmt.Errorf("%w: the site has not polled yet", command.ErrChanged)
 	}
-	raised := &command.RaisedMemory{Features: siteapi.FeatureLevels(d.Limits.ResourcesLevel(0, wanted))}
-	needs := shape.From(j, spec).AddDefinition(d)
-	if raised.Bytes = s.cfg.MostMemory(needs, wanted, raised.Features); raised.Bytes <= had {
+	raised := &command.RaisedMemory{Bytes: s.cfg.MostMemory(shape.From(j, spec).AddDefinition(d), wanted)}
+	if raised.Bytes <= had {
 		r.Message += "; no site can give it more"
 		return nil, nil
 	}

@@ -14,13 +14,14 @@ var silentFaults = []struct {
 	from, correctedAt int // the first levels of agents with the fault, and without it
 	text              string
 }{
-	{definition.LevelFirst, definition.LevelFolders, "results lack links, folders and names that are not UTF-8"},
-	{definition.LevelFirst, definition.LevelData, "a code gets a DataLink answer instead of its file"},
-	{definition.LevelFolders, definition.LevelThirdRelease,
+	{definition.LevelFirst, definition.LevelSecondRelease, "results lack links, folders and names that are not UTF-8"},
+	{definition.LevelFirst, definition.LevelSecondRelease, "a code gets a DataLink answer instead of its file"},
+	{definition.LevelSecondRelease, definition.LevelThirdRelease,
 		"packed jobs share scratch folders that are named after the batch job"},
-	{definition.LevelCheckpoints, definition.LevelThirdRelease, "checkpoints lose the times and modes of files"},
-	{definition.LevelImports, definition.LevelThirdRelease, "an input can take the path of an output"},
-	{definition.LevelData, definition.LevelThirdRelease, "a data file that changes during a job goes unnoticed"},
+	{definition.LevelSecondRelease, definition.LevelThirdRelease, "checkpoints lose the times and modes of files"},
+	{definition.LevelSecondRelease, definition.LevelThirdRelease, "an input can take the path of an output"},
+	{definition.LevelSecondRelease, definition.LevelThirdRelease,
+		"a data file that changes during a job goes unnoticed"},
 }
 
 // oldAgentLines returns the line of a site whose agent has silent faults. It is never urgent: the site works, and

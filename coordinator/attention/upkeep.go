@@ -22,7 +22,7 @@ const (
 // checkBackup returns a line if the last backup is old or incomplete. A federation without any backup has as much time
 // from its first site.
 func (s *Service) checkBackup(context.Context) ([]userapi.Attention, error) {
-	if s.cfg.State.Level() < command.LevelOperations { // backups are not recorded
+	if s.cfg.State.Level() < command.LevelSecondRelease { // backups are not recorded
 		return nil, nil
 	}
 	var last *state.LastBackup

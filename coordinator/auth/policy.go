@@ -161,7 +161,7 @@ func (g *Guard) MayTestAt(publisher, site string) bool {
 
 // Stops reports whether the changes of p are those of an operator, which authors cannot undo, at a feature level.
 func (g *Guard) Stops(p Principal, level uint32) bool {
-	return level >= command.LevelRights && g.Allow(p, StopDefinition, Cluster) == nil
+	return level >= command.LevelSecondRelease && g.Allow(p, StopDefinition, Cluster) == nil
 }
 
 // SetsLastingRules is Stops for the access rules and grants of definitions.

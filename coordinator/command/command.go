@@ -43,7 +43,7 @@ func Decode(data []byte) (*Command, error) {
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, c); err != nil {
 		return nil, fmt.Errorf("decode command: %w", err)
 	}
-	if c.Body == nil || c.NeededLevel() > KnownLevel || hasUnknownFields(data, c) {
+	if c.Body == nil || c.RefusalAt(KnownLevel) != nil || hasUnknownFields(data, c) {
 		return nil, ErrUnknown
 	}
 	if err := cmp.Or(c.GetRaiseLevel(), c.GetCreateCluster().GetLevel()).Check(); err != nil {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"consort/shared/definition"
 	"consort/shared/siteapi"
 )
 
@@ -28,20 +27,6 @@ func CredentialFor(all []*Credential, address string) (found *Credential, fetchU
 // HasExpired reports whether the credential is known to have ended at a time.
 func (c *Credential) HasExpired(now time.Time) bool {
 	return c.ExpiresUs > 0 && c.ExpiresUs <= now.UnixMicro()
-}
-
-// usesCredentials reports whether a command is about credentials, or about which sites may get them.
-func (c *Command) usesCredentials() bool {
-	return c.GetSaveCredential() != nil || c.GetDeleteCredential() != nil || c.GetGrantLeases().GetKeyExposed() ||
-		c.GetFailAttempt().GetClass() == string(definition.ClassCredential)
-}
-
-// namesPortals reports whether a command says which portals have asked for a job, or may use a credential.
-func (c *Command) namesPortals() bool {
-	names := func(job *CreateJob) bool { return len(job.GetPortals()) > 0 }
-	return names(c.GetCreateJob()) || slices.ContainsFunc(c.GetStartRows().GetJobs(), names) ||
-		len(c.GetUpdateJob().GetPortals())+len(c.GetRunJob().GetPortals()) > 0 ||
-		len(c.GetSaveCredential().GetCredential().GetPortals()) > 0
 }
 
 // RefusedPortal returns the first of the portals of a job that may not use the credential, or "".

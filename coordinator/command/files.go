@@ -83,3 +83,9 @@ func addFiles[F StoredFile](files []StoredFile, parts []F) []StoredFile {
 	}
 	return files
 }
+
+// facts returns what a command reports about an attempt, or nil.
+func (c *Command) facts() *Facts {
+	return cmp.Or(c.GetReportAttempt().GetFacts(), c.GetCommit().GetFacts(), c.GetFailAttempt().GetFacts(),
+		c.GetCloseAttempt().GetFacts())
+}

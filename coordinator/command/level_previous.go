@@ -2,5 +2,5 @@
 
 package command
 
-// KnownLevel is one level less in a program for tests of upgrades.
-const KnownLevel = newestLevel - 1
+// KnownLevel is the level of the last release in a program for tests of upgrades.
+const KnownLevel = lastReleasedLevel

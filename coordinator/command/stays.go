@@ -30,13 +30,6 @@ func (s *Stay) Text() string {
 	return "has one copy, at the site " + s.Site + ", until " + until
 }
 
-// usesStays reports whether a command is about a result that stays at its site. Inputs and folders can name such a
-// result only after a commit has made one.
-func (c *Command) usesStays() bool {
-	return c.GetChangeStay() != nil || slices.ContainsFunc(c.GetStageManifest().GetFiles(), (*File).GetStayed) ||
-		slices.ContainsFunc(c.GetCommit().GetManifest().GetOutputs(), func(o *Output) bool { return o.Stay != nil })
-}
-
 // HasStayedFile reports whether the file with the input's SHA-256 was only at a site. The list of a folder never is.
 func (in *Input) HasStayedFile() bool { return in.GetStayed() && in.GetFolder() == nil }
 

@@ -25,9 +25,3 @@ func (t Value_Type) Returned() returned.Type {
 	}
 	return returned.Text
 }
-
-// usesValues reports whether a command has values that a code has returned, or a definition that declares some.
-func (c *Command) usesValues() bool {
-	m := c.GetCommit().GetManifest()
-	return c.GetPublishDefinition().GetReturnsValues() || len(m.GetValues())+len(m.GetValueNotes()) > 0
-}

@@ -85,15 +85,14 @@ func (s *Service) Publish(ctx context.Context, bundle *definition.Bundle) error 
 // publish stores the files of a bundle, describes it in the PublishDefinition of c, and proposes c.
 func (s *Service) publish(ctx context.Context, c *command.Command, bundle *definition.Bundle) error {
 	d, body := bundle.Definition, c.GetPublishDefinition()
-	body.ExactNumbers = d.Level() >= definition.LevelValues || s.state.Level() >= command.LevelRights
+	body.NeedsFolders = d.Level() > definition.LevelFirst
+	body.ExactNumbers = body.NeedsFolders || s.state.Level() >= command.LevelSecondRelease
 	if !body.ExactNumbers {
 		d = d.WithFirstSpelling()
 	}
 	body.Name, body.Version, body.Digest = d.Name, d.Version, bundle.Digest
 	body.Aliases, body.Title, body.Defaults = d.Aliases, d.Title, defaultValues(d)
-	body.NeedsFolders = d.Level() >= definition.LevelFolders
-	body.ReturnsValues = d.HasValuesKey
-	if err := s.checkLevel(ctx, c, d); err != nil {
+	if err := s.checkLevel(ctx, d); err != nil {
 		return err
 	}
 	if err := checkSchemas(ctx, bundle); err != nil {
@@ -119,27 +118,16 @@ func (s *Service) publish(ctx context.Context, c *command.Command, bundle *defin
 	return nil
 }
 
+// clusterLevels has the feature level of the release that has brought each level of definitions.
+var clusterLevels = map[int]uint32{
+	definition.LevelFirst:         command.LevelFirst,
+	definition.LevelSecondRelease: command.LevelSecondRelease,
+	definition.LevelThirdRelease:  command.LevelThirdRelease,
+}
+
 // checkLevel refuses a definition before it is proposed: a leader with an older program would not know to refuse it.
-func (s *Service) checkLevel(ctx context.Context, c *command.Command, d *definition.Definition) error {
-	needed := c.NeededLevel()
-	if d.CutsNetwork() { // an older node would send its jobs to agents that ignore the key
-		needed = max(needed, command.LevelPortals)
-	}
-	if d.Level() >= definition.LevelImports { // an older node could not read it
-		needed = max(needed, command.LevelImports)
-	}
-	if d.Level() >= definition.LevelTests {
-		needed = max(needed, command.LevelOperations)
-	}
-	if d.Level() >= definition.LevelData {
-		needed = max(needed, command.LevelData)
-	}
-	if d.Level() >= definition.LevelCheckpoints {
-		needed = max(needed, command.LevelLongJobs)
-	}
-	if d.Level() >= definition.LevelThirdRelease {
-		needed = max(needed, command.LevelThirdRelease)
-	}
+func (s *Service) checkLevel(ctx context.Context, d *definition.Definition) error {
+	needed := clusterLevels[d.Level()]
 	if needed <= s.state.Level() {
 		return nil
 	}

@@ -53,7 +53,8 @@ func newService(t *testing.T) (*definitions.Service, *log) {
 
 func TestKeysNeedTheirLevels(t *testing.T) {
 	for key, needed := range map[string]uint32{
-		"resources.network = false": command.LevelPortals, "opus.name = 'A'": command.LevelImports,
+		"resources.network = false": command.LevelSecondRelease, "opus.name = 'A'": command.LevelSecondRelease,
+		"run.pack = false": command.LevelThirdRelease,
 	} {
 		s, l := newService(t)
 		bundle, err := definition.FromFiles(map[string][]byte{"definition.toml": []byte("format = 2\nname = 'a'\n" +

@@ -15,10 +15,11 @@ import (
 	"consort/shared/retry"
 )
 
-// change proposes a command of command.LevelRights. A leader with an older program could not refuse it.
+// change proposes a command of command.LevelSecondRelease. A leader with an older program could not refuse it.
 func (s *Service) change(ctx context.Context, p auth.Principal, body proto.Message) error {
-	if s.state.Level() < command.LevelRights {
-		return fmt.Errorf("%w: this needs feature level %d; %w", command.ErrInvalid, command.LevelRights, errLevel)
+	if s.state.Level() < command.LevelSecondRelease {
+		return fmt.Errorf("%w: this needs feature level %d; %w",
+			command.ErrInvalid, command.LevelSecondRelease, errLevel)
 	}
 	_, err := command.Do(ctx, s.log, p.Command(body))
 	return err

@@ -17,10 +17,10 @@ const (
 	lateGap  = 10 * time.Second
 )
 
-// migrate converts the records after the level has risen to command.LevelRights. Sites keep the drafts and restricted
+// migrate converts the records after the rise to command.LevelSecondRelease. Sites keep the drafts and restricted
 // codes that their policies allow, so the end waits until all sites have reported, or had the time to.
 func (h *Housekeeper) migrate(ctx context.Context, now time.Time, next *earliest) error {
-	if h.cfg.State.Level() < command.LevelRights {
+	if h.cfg.State.Level() < command.LevelSecondRelease {
 		return nil
 	}
 	step, awaited, beganUs, err := h.readMigration()
@@ -49,7 +49,7 @@ func (h *Housekeeper) migrate(ctx context.Context, now time.Time, next *earliest
 	return h.repeat(ctx, &command.Migrate{Finish: finish, LateSites: late})
 }
 
-// countStoredUse adds the stored jobs to the sums of use, after the level has risen to command.LevelOperations.
+// countStoredUse adds the stored jobs to the sums of use, after the level has risen to command.LevelSecondRelease.
 func (h *Housekeeper) countStoredUse(ctx context.Context, _ time.Time, _ *earliest) error {
 	var counting bool
 	err := h.cfg.State.View(func(v *state.View) (err error) {

@@ -90,7 +90,7 @@ func (c *oldCluster) migrateAfterPoll(site string, rule siteapi.AcceptRule) (ste
 func TestSitesKeepWhatTheirPoliciesAllow(t *testing.T) {
 	c := newOldCluster(t)
 	c.dates.beginTerm()
-	c.do(&command.FeatureLevel{Level: command.LevelRights})
+	c.do(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	if step := c.migrateAfterPoll("paris", siteapi.AcceptRule{Definition: "mine"}); step != state.Migration_CONVERTED {
 		t.Errorf("while a site is missing: step %v, want CONVERTED", step)
 	}
@@ -104,7 +104,7 @@ func TestLateSiteKeepsWhatItsPolicyAllows(t *testing.T) {
 	c := newOldCluster(t)
 	c.dates.beginTerm()
 	c.cfg.ReportTime = 0
-	c.do(&command.FeatureLevel{Level: command.LevelRights})
+	c.do(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	if err := c.cfg.Presence.StorePoll("rome", siteapi.PollRequest{Problem: "a typo"}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestOldDraftExpiresAfterTheUpgrade(t *testing.T) {
 		c.now = c.now.Add(hours * time.Hour)
 		c.do(&command.ExpireRequests{})
 		if hour == upgrade {
-			c.do(&command.FeatureLevel{Level: command.LevelRights})
+			c.do(&command.FeatureLevel{Level: command.LevelSecondRelease})
 			c.migrateAfterPoll("paris", siteapi.AcceptRule{})
 		}
 		if err := c.expireDrafts(t.Context(), c.now); err != nil {

@@ -58,9 +58,9 @@ func (s *Service) Allow(ctx context.Context, p auth.Principal) error {
 	if err := s.cfg.Log.WaitRead(ctx); err != nil {
 		return err
 	}
-	if s.cfg.State.Level() < command.LevelImports {
+	if s.cfg.State.Level() < command.LevelSecondRelease {
 		return fmt.Errorf("%w: an import needs feature level %d; see consort cluster upgrade", command.ErrInvalid,
-			command.LevelImports)
+			command.LevelSecondRelease)
 	}
 	return nil
 }

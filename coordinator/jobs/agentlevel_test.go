@@ -27,16 +27,10 @@ output = [{ name = "out", main = true, file = "out" }]`))
 	asked := resources(d, raised, definition.Values{})
 	changed := withFeaturesFor(draft, nil, mergeResources(draft.Spec.Resources, asked, more))
 
-	for name, c := range map[string]struct {
-		features []string
-		level    int
-	}{
-		"defaults":      {draft.Spec.Resources.Features, definition.LevelFolders},
-		"a new job":     {asked.Features, definition.LevelData},
-		"changed draft": {changed.Features, definition.LevelData},
-	} {
-		if want := siteapi.FeatureLevels(c.level); !slices.Equal(c.features, want) {
-			t.Errorf("%s: got the features %v, want %v", name, c.features, want)
+	want := siteapi.FeatureLevels(definition.LevelSecondRelease)
+	for name, got := range map[string][]string{"a new job": asked.Features, "changed draft": changed.Features} {
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got the features %v, want %v", name, got, want)
 		}
 	}
 }

@@ -202,9 +202,9 @@ func (s *Service) updateOnce(ctx context.Context, p auth.Principal, list, id str
 	return &Updated{Retracted: s.retracted(id, body.SetInputs), Doubts: checked.doubts}, nil
 }
 
-// checkRunLimit refuses a run limit that a site would not apply. From LevelFolders, the state does that itself.
+// checkRunLimit refuses a run limit that a site would not apply. From LevelSecondRelease, the state does that itself.
 func (s *Service) checkRunLimit(ctx context.Context, j *state.Job, seconds int64) error {
-	if j.Epoch == 0 || s.cfg.State.Level() >= command.LevelFolders {
+	if j.Epoch == 0 || s.cfg.State.Level() >= command.LevelSecondRelease {
 		return nil
 	}
 	return s.view(ctx, func(v *state.View) error {

@@ -203,7 +203,7 @@ func (s *Service) prepare(
 	setSettings(body, r.Values)
 	body.IgnoredFields = listIgnored(r.Ignored)
 	body.ReuseLater = r.Reuse && slices.ContainsFunc(body.Inputs, (*command.Input).IsAwaited)
-	if s.cfg.State.Level() >= command.LevelJobVersions {
+	if s.cfg.State.Level() >= command.LevelSecondRelease {
 		body.CoordinatorVersion = s.cfg.Version
 	}
 	return body, checked.doubts, nil
@@ -287,7 +287,7 @@ func (s *Service) check(
 	inputs, found := d.CheckInputs(references, requireAll)
 	problems = append(problems, found...)
 	needs, found := d.Resources(r.Parameters)
-	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values), s.checkRaised(d, needs))
+	problems = slices.Concat(problems, deadLinks, found, r.Unreadable, s.checkSettings(p, r.Values))
 	if len(problems) > 0 {
 		return nil, &InvalidError{problems}
 	}
@@ -390,11 +390,9 @@ func checkSizes(r Request) error {
 }
 
 func resources(d *definition.Definition, r definition.Resources, values definition.Values) *command.Resources {
-	all := &command.Resources{
+	return &command.Resources{
 		Nodes: int32(r.Nodes), Tasks: int32(r.Tasks), Cores: int32(r.Cores), Gpus: int32(r.GPUs),
 		MemoryBytes: r.MemoryBytes, ScratchBytes: r.ScratchBytes, Network: r.Network,
-		ShortestPartSeconds: int64(d.ShortestPart().Seconds()),
+		ShortestPartSeconds: int64(d.ShortestPart().Seconds()), Features: shape.Features(d, values),
 	}
-	all.Features = shape.Features(d, values, all)
-	return all
 }

@@ -100,8 +100,9 @@ func (s *Service) input(
 		}
 		return s.jobInput(ctx, p, d, declared, ref, r, lists)
 	}
-	if ref.Kind == definition.FromURL && siteapi.IsS3(ref.Ref) && s.cfg.State.Level() < command.LevelData {
-		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade", command.LevelData)
+	if ref.Kind == definition.FromURL && siteapi.IsS3(ref.Ref) && s.cfg.State.Level() < command.LevelSecondRelease {
+		return nil, invalidInput(name, "s3:// needs feature level %d; see consort cluster upgrade",
+			command.LevelSecondRelease)
 	}
 	return fetchedInput(declared, ref)
 }

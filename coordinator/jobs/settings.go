@@ -54,8 +54,8 @@ func (s *Service) checkSettings(p auth.Principal, v setting.Values) []definition
 	if priority := orZero(v.Priority); priority < -state.MaxPriority || priority > state.MaxPriority {
 		add(setting.PriorityField, "must be a whole number from %d to %d", -state.MaxPriority, state.MaxPriority)
 	}
-	if v.MoreMemory != nil && s.cfg.State.Level() < command.LevelLongJobs {
-		add(setting.MoreMemoryField, "needs feature level %d; see consort cluster upgrade", command.LevelLongJobs)
+	if v.MoreMemory != nil && s.cfg.State.Level() < command.LevelSecondRelease {
+		add(setting.MoreMemoryField, "needs feature level %d; see consort cluster upgrade", command.LevelSecondRelease)
 	}
 	checkSites(setting.SiteField, v.Sites)
 	checkSites(setting.AvoidSiteField, v.AvoidSites)

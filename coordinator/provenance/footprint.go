@@ -20,7 +20,7 @@ func (s *Service) Footprint(ctx context.Context, p auth.Principal, id string, al
 		if err != nil {
 			return err
 		}
-		if v.Level() < command.LevelOperations {
+		if v.Level() < command.LevelSecondRelease {
 			return usage.ErrLevel
 		}
 		options := traversalOptions{direction: Back, depth: All, limit: maxVisitedJobs, withFailed: true}

@@ -57,8 +57,8 @@ func (s *Scheduler) Answers(p auth.Principal, j *jobs.Job) (answers []Answer, ad
 }
 
 // MostMemory is shape.Needs.MostMemory for the sites that are online.
-func (s *Scheduler) MostMemory(needs *shape.Needs, wanted int64, features []string) int64 {
-	return s.withCredentials(needs).MostMemory(s.OnlineSites(), wanted, features)
+func (s *Scheduler) MostMemory(needs *shape.Needs, wanted int64) int64 {
+	return s.withCredentials(needs).MostMemory(s.OnlineSites(), wanted)
 }
 
 // HasOtherSite reports whether a job that has failed at a site would go to another one: now, or if it may wait,

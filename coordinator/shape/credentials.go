@@ -30,7 +30,7 @@ func (n *Needs) WithCredentials(all []*command.Credential) *Needs {
 
 // CredentialRefusal returns why a site gets no credential with this name and these sites, or nil.
 func (s *Site) CredentialRefusal(name string, sites []string) *Reason {
-	knowsThem := siteapi.FeatureLevels(definition.LevelData)
+	knowsThem := siteapi.FeatureLevels(definition.LevelSecondRelease)
 	switch {
 	case !slices.Contains(sites, s.Name):
 		return &Reason{Rule: RuleCredential, what: name}
@@ -42,7 +42,7 @@ func (s *Site) CredentialRefusal(name string, sites []string) *Reason {
 	return nil
 }
 
-// featureCredentials names what an agent before definition.LevelData lacks.
+// featureCredentials names what an agent of definition.LevelFirst lacks.
 const featureCredentials = "jobs that need a credential; it needs a newer consort-agent"
 
 // checkCredentials returns why a site does not get one of the credentials of the jobs, or nil.

@@ -7,9 +7,8 @@ import (
 )
 
 // MostMemory returns the most memory per node, up to wanted, with which one of the sites accepts the job. It is 0 if
-// none accepts it. features are what the job needs in addition then. What keeps a site from starting jobs only for some
-// time, such as a downtime, does not count.
-func (n *Needs) MostMemory(sites []Site, wanted int64, features []string) int64 {
+// none accepts it. What keeps a site from starting jobs only for some time, such as a downtime, does not count.
+func (n *Needs) MostMemory(sites []Site, wanted int64) int64 {
 	sites = slices.Clone(sites)
 	for i := range sites {
 		poll := *sites[i].Poll
@@ -21,7 +20,6 @@ func (n *Needs) MostMemory(sites []Site, wanted int64, features []string) int64 
 	}
 
 	changed, r := *n, n.resources.Value()
-	r.features = joinLines(slices.AppendSeq(slices.Clone(features), eachLine(r.features)))
 	isAccepted := func(bytes int64) bool {
 		r.NodeMemory, r.Total.MemoryBytes = bytes, bytes*int64(r.Nodes)
 		changed.resources = unique.Make(r)

@@ -147,11 +147,10 @@ func Resources(r *command.Resources) siteapi.Resources {
 // softwarePrefix begins a feature that is a version of software, as in "software:astropy >=6". Names have no spaces.
 const softwarePrefix = "software:"
 
-// Features returns what a job with these values and resources needs in addition to numbers, for the field features of
+// Features returns what a job with these values needs in addition to numbers, for the field features of
 // its resources: siteapi.Feature… and versions of software.
-func Features(d *definition.Definition, values definition.Values, r *command.Resources) []string {
-	all := siteapi.FeatureLevels(max(
-		d.Level(), d.ValuesLevel(values), d.Limits.ResourcesLevel(int(r.GetCores()), r.GetMemoryBytes())))
+func Features(d *definition.Definition, values definition.Values) []string {
+	all := siteapi.FeatureLevels(max(d.Level(), d.ValuesLevel(values)))
 	if d.Run.Launcher == "mpi" {
 		all = append(all, siteapi.FeatureMPI)
 	}

@@ -62,7 +62,7 @@ func (t *tx) checkWaiting(j *Job) *command.Result {
 
 // isAwaited reports whether a job has, or may get, results that another job waits for.
 func (t *tx) isAwaited(j *Job) bool {
-	if levelOf(t.batch.meta) < command.LevelSweeps || phase(j) == uws.Pending || isFinal(j) &&
+	if levelOf(t.batch.meta) < command.LevelSecondRelease || phase(j) == uws.Pending || isFinal(j) &&
 		phase(j) != uws.Completed {
 		return false
 	}
@@ -189,7 +189,7 @@ func (t *tx) gatherRows(c *command.GatherRows) *command.Result {
 // purgeGathered removes one part of what GatherRows has stored for a job, and reports whether there was none.
 func (t *tx) purgeGathered(j *Job, limit int) bool {
 	const needed = 4*MaxGatheredAtOnce + 1 // keys
-	if levelOf(t.batch.meta) < command.LevelSweeps {
+	if levelOf(t.batch.meta) < command.LevelSecondRelease {
 		return true
 	}
 	keys := t.storedKeys(prefixGathered(j.Id), 1)

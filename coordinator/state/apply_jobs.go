@@ -52,7 +52,7 @@ func (t *tx) createJob(c *command.CreateJob, sweep *Sweep) *command.Result {
 		Label: c.Label, LabelWords: labelWords(c.Label), Phase: string(uws.Pending), CreatedUs: t.now,
 		MaxRunLimitSeconds: c.MaxRunLimitSeconds, MaxRetentionSeconds: c.MaxRetentionSeconds,
 		HasSecrets: hasSecrets(spec), InputWords: inputWords(spec.Inputs), InputBytes: inputBytes(spec.Inputs),
-		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasRightsLevel(), ReuseLater: c.ReuseLater,
+		Notify: c.Notify, Priority: c.Priority, InputsShared: t.hasSecondRelease(), ReuseLater: c.ReuseLater,
 	}
 	if c.Failure == "" {
 		j.Awaits = awaitedSources(spec.Inputs)
@@ -289,7 +289,7 @@ func (t *tx) updateJob(c *command.UpdateJob) *command.Result {
 	if refusal := checkPriority(c.GetPriority()); refusal != nil {
 		return refusal
 	}
-	if c.RunLimitSeconds != nil && levelOf(t.batch.meta) >= command.LevelFolders {
+	if c.RunLimitSeconds != nil && levelOf(t.batch.meta) >= command.LevelSecondRelease {
 		newest := new(Attempt)
 		t.get(keyAttempt(j.Id, j.Epoch), newest)
 		if problem := RunLimitProblem(j, newest, *c.RunLimitSeconds); problem != "" {

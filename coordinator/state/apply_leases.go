@@ -53,7 +53,7 @@ func (t *tx) grantLeases(c *command.GrantLeases) *command.Result {
 // isOwnerDisabled reports whether a job must wait until its owner is enabled again.
 func (t *tx) isOwnerDisabled(j *Job) bool {
 	u := new(User)
-	return t.hasRightsLevel() && t.get(keyUser(j.Owner), u) && u.Disabled
+	return t.hasSecondRelease() && t.get(keyUser(j.Owner), u) && u.Disabled
 }
 
 func (t *tx) enrolledSite(name string) (*Site, *command.Result) {

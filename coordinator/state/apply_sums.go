@@ -9,12 +9,12 @@ import (
 )
 
 // An attempt is added to the sums of use when it ends. Its record notes what was added. So an attempt that ends twice
-// counts once, and the attempts from before command.LevelOperations can be counted while other commands run.
+// counts once, and the attempts from before command.LevelSecondRelease can be counted while other commands run.
 
 // maxWallMs limits the run time that a site can report, so that sums do not overflow.
 const maxWallMs = 366 * 24 * MsPerHour
 
-func (t *tx) keepsSums() bool { return levelOf(t.batch.meta) >= command.LevelOperations }
+func (t *tx) keepsSums() bool { return levelOf(t.batch.meta) >= command.LevelSecondRelease }
 
 // countUse adds an attempt to the sums, in place of what it has added before. The caller stores the attempt.
 func (t *tx) countUse(j *Job, a *Attempt) {
@@ -133,13 +133,13 @@ func (t *tx) countAndStore(j *Job, a *Attempt) {
 
 // beginCounting notes that the stored attempts must be counted, if the new level needs that.
 func (t *tx) beginCounting(level uint32) {
-	if level >= command.LevelOperations && !t.keepsSums() {
+	if level >= command.LevelSecondRelease && !t.keepsSums() {
 		t.put(keyUncounted(), &UncountedUse{NextKey: newKey(tagAttempt)})
 		t.events = append(t.events, Event{Kind: AccountEvent})
 	}
 }
 
-// countStoredUse counts the next attempts that ended before command.LevelOperations.
+// countStoredUse counts the next attempts that ended before command.LevelSecondRelease.
 func (t *tx) countStoredUse() *command.Result {
 	uncounted := new(UncountedUse)
 	if !t.get(keyUncounted(), uncounted) {

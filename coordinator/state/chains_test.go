@@ -9,7 +9,7 @@ import (
 )
 
 func (w *testStore) withChains() *testStore {
-	w.ok(&command.FeatureLevel{Level: command.LevelSweeps})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	return w
 }
 

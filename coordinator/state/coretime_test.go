@@ -68,7 +68,7 @@ func TestCoreTime(t *testing.T) {
 // TestGPUTime counts the GPUs of all tasks, for fair share and in the sums. Nodes before level 12 do neither.
 func TestGPUTime(t *testing.T) {
 	for level, want := range map[uint32]struct{ seconds, inSums int64 }{
-		command.LevelLongJobs: {0, 2}, command.LevelThirdRelease: {600, 6},
+		command.LevelSecondRelease: {0, 2}, command.LevelThirdRelease: {600, 6},
 	} {
 		w := newTestStore(t).setUp()
 		w.ok(&command.FeatureLevel{Level: level})

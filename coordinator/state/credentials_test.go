@@ -32,9 +32,9 @@ func TestCredentialRecords(t *testing.T) {
 		}
 	}
 	first := credentialOf("eso", "https://a.example/", 1)
-	w.ok(&command.FeatureLevel{Level: command.LevelOperations})
+	w.ok(&command.FeatureLevel{Level: command.LevelFirstRelease})
 	w.expect(command.Result_REFUSED, first)
-	w.ok(&command.FeatureLevel{Level: command.LevelData})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_NOT_FOUND, first)
 	w.ok(&command.SaveUser{Name: "ada", Create: true})
 	w.ok(first)

@@ -16,7 +16,7 @@ const DraftLife = 30 * 24 * time.Hour
 
 // useDraft records that a new job needs its draft. Its provenance needs the draft also after the job is archived.
 func (t *tx) useDraft(j *Job) {
-	if t.hasRightsLevel() && ids.IsDraft(j.DefinitionVersion) {
+	if t.hasSecondRelease() && ids.IsDraft(j.DefinitionVersion) {
 		t.putIndex(keyDraftJob(j))
 		t.keepDraft(j.Definition, j.DefinitionVersion)
 	}
@@ -24,14 +24,14 @@ func (t *tx) useDraft(j *Job) {
 
 // releaseDraft records that a deleted job does not need its draft any more.
 func (t *tx) releaseDraft(j *Job) {
-	if t.hasRightsLevel() && ids.IsDraft(j.DefinitionVersion) {
+	if t.hasSecondRelease() && ids.IsDraft(j.DefinitionVersion) {
 		t.delete(keyDraftJob(j))
 	}
 }
 
 // keepDraft begins the DraftLife of a draft anew.
 func (t *tx) keepDraft(name, version string) {
-	if t.hasRightsLevel() {
+	if t.hasSecondRelease() {
 		t.put(keyDraftUse(name, version), &DraftUse{UsedUs: t.now})
 	}
 }

@@ -47,7 +47,7 @@ func TestFolderHoldsItsFiles(t *testing.T) {
 	}
 
 	w.expect(command.Result_REFUSED, hold(0))
-	w.ok(&command.FeatureLevel{Level: command.LevelFolders})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_INCOMPLETE, hold(1))
 	w.ok(hold(0))
 	w.expect(command.Result_INCOMPLETE, create(1))

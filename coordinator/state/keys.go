@@ -38,7 +38,7 @@ const (
 	tagMeta    = 'm' // m                                               Meta: applied index and term, last time, cluster
 	tagRaft    = 'M' // M                                               RaftConfiguration; not in Hash: nodes may differ
 	tagNodes   = '4' // 4                                               Nodes
-	tagBackup  = '@' // @                                               LastBackup; from level 9
+	tagBackup  = '@' // @                                               LastBackup; from level 11
 	tagScratch = '~' // ~                                               exists only while Erase runs
 
 	// Jobs.
@@ -88,12 +88,12 @@ const (
 	tagSiteKey     = 'u' // u public key, 32 bytes                          the site's name; former keys stay reserved
 	tagSiteToken   = 'v' // v SHA-256 of the token                          the site's name
 
-	// What users read about the sites; from level 9.
+	// What users read about the sites; from level 11.
 	tagAnnouncement = '[' // [                                               command.Announcement
 	tagSiteDay      = ']' // ] text:site                                     SiteDay
 	tagSiteTest     = '^' // ^ text:site text:definition                     SiteTest
 
-	// Drafts, names of definitions, and limits; from level 5.
+	// Drafts, names of definitions, and limits; from level 11.
 	tagName       = '$' // $ text:name                                       DefinitionName
 	tagDraftUse   = '(' // ( text:name version                               DraftUse
 	tagDraftJob   = '&' // & text:name version id                            jobs of a draft, until they are purged
@@ -121,11 +121,11 @@ const (
 	tagFolder       = '5' // 5 sha                                           Folder, of the list with that hash
 	tagReferenceOf  = 'H' // H holder sha                                    references by holder
 
-	// Uploads that can be resumed; from level 10.
+	// Uploads that can be resumed; from level 11.
 	tagUpload      = '6' // 6 text:id                                        Upload
 	tagOwnerUpload = '7' // 7 text:owner text:id                             uploads of one owner; the id
 
-	// Results that stay at their sites; from level 10.
+	// Results that stay at their sites; from level 11.
 	tagStay = '?' // ? text:site id                                      jobs of whose results the site has a copy
 
 	// Provenance.
@@ -137,18 +137,18 @@ const (
 	tagComputed     = 'K' // K digest, 32 bytes ^u64:created id              COMPLETED jobs by RequestDigest
 	tagRetraction   = 'x' // x entity                                        Retraction
 
-	// Sweeps; from level 6. Their ids have the length of job ids.
+	// Sweeps; from level 11. Their ids have the length of job ids.
 	tagSweep = '*' // * kind …                                              the kinds are in sweepkeys.go
 
-	// Chains; from level 6.
+	// Chains; from level 11.
 	tagFollower = '+' // + id:source kind id                                 by Job.awaits; the kinds are in chains.go
 	tagGathered = ',' // , id u32:part                                       GatheredPart
 
-	// Sums of use; from level 9.
+	// Sums of use; from level 11.
 	tagSums      = ':' // : table u32:year text...                           YearOfUse; the tables are in sums.go
 	tagUncounted = ';' // ;                                                  UncountedUse
 
-	// Imported jobs; from level 8.
+	// Imported jobs; from level 11.
 	tagFormerJob      = '<' // < text:former id                              FormerJob
 	tagFormerFile     = '=' // = text:former id                              FormerFile
 	tagImportedSecond = '>' // > u64:microseconds                            ImportedSecond

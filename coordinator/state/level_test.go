@@ -8,14 +8,27 @@ import (
 	"consort/coordinator/command"
 )
 
-// TestStateOfLevel8IsThatOfItsRelease: during a rolling upgrade, old and new nodes apply the same log. The hash is from
-// the last program that knew only level 8, so a failure needs a new feature level, and not a new hash.
-func TestStateOfLevel8IsThatOfItsRelease(t *testing.T) {
-	const want = "a7035cc57d8cc2a133cf7ce4377257ad520427d64eee6472e8355a4d3d3fbe78"
+// TestStatesOfReleasedLevels: during a rolling upgrade, old and new nodes apply the same log. The hashes are from the
+// second release, so a failure needs a new feature level, and not a new hash.
+func TestStatesOfReleasedLevels(t *testing.T) {
+	for level, want := range map[uint32]string{
+		command.LevelFirstRelease:  "41458cc3e99dba077c820e31416185a13c7a06a449f11d20449fbfddf582f463",
+		command.LevelSecondRelease: "4b3fbc7126d4e5a44e41c35c4e8478e97e465e6f50badb020137c27dc000f7db",
+	} {
+		if got := hashAfterJobs(t, level); got != want {
+			t.Errorf("level %d: the state has the hash %s, and on an older node %s", level, got, want)
+		}
+	}
+}
+
+// hashAfterJobs returns the hash of a state in which jobs have ended in many ways at a level.
+func hashAfterJobs(t *testing.T, level uint32) string {
 	w := newTestStore(t).setUp()
 	w.completed(1)
-	w.ok(&command.FeatureLevel{Level: command.LevelImports})
-	for !w.ok(&command.Migrate{Finish: true}).Done {
+	w.ok(&command.FeatureLevel{Level: level})
+	isSecond := level >= command.LevelSecondRelease
+	if isSecond {
+		w.finishUpgrade()
 	}
 	w.ok(&command.SaveGroup{Name: "radio", Create: true, MaxJobs: proto.Int64(20)})
 	w.ok(&command.SaveUser{Name: "alice", Create: true, Groups: &command.Names{Names: []string{"radio"}}})
@@ -47,10 +60,37 @@ func TestStateOfLevel8IsThatOfItsRelease(t *testing.T) {
 	w.purgeAll(0)
 
 	w.ok(&command.RecordBackup{})
-	w.ok(&command.SetClosed{Name: "probe", Closed: true, ByOperator: true})
+	w.ok(&command.SetClosed{Name: "probe", Closed: true, ByOperator: isSecond})
 	w.enrol("lyon")
 	w.ok(&command.RevokeSite{Name: "lyon"})
-	if got := w.s.mustHash(t); got != want {
-		t.Errorf("the state has the hash %s, and on an older node %s", got, want)
+	return w.s.mustHash(t)
+}
+
+// finishUpgrade converts and counts what was stored before the second release.
+func (w *testStore) finishUpgrade() {
+	for !w.ok(&command.Migrate{Finish: true}).Done {
+	}
+	for !w.ok(&command.CountStoredUse{}).Done {
+	}
+}
+
+// TestLevelsBetweenReleases: a state of a level that no release has used opens, and rises as one of the first release.
+func TestLevelsBetweenReleases(t *testing.T) {
+	upgrade := func(from uint32) map[Month]Sum {
+		w := newSumStore(t, from)
+		w.startWide(1)
+		w.endAfter(1, 1, "")
+		w.reopen()
+		w.expect(command.Result_REFUSED, &command.Migrate{})
+
+		w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
+		if w.ok(&command.Migrate{}).Done {
+			t.Errorf("no migration has begun after level %d", from)
+		}
+		w.finishUpgrade()
+		return w.sums()
+	}
+	for _, level := range []uint32{3, 10} {
+		diff(t, map[Month]Sum{january: measured(1, 1, 1)}, upgrade(level))
 	}
 }

@@ -8,17 +8,17 @@ import (
 	"consort/shared/ids"
 )
 
-// When the level rises to command.LevelRights, the records from before are converted by many small commands. Other
+// When the level rises to command.LevelSecondRelease, older records are converted by many small commands. Other
 // commands run between them: each job has a mark that shows how its inputs count.
 
 // maxMigrated is how many records one command reads.
 const maxMigrated = 500
 
-func (t *tx) hasRightsLevel() bool { return levelOf(t.batch.meta) >= command.LevelRights }
+func (t *tx) hasSecondRelease() bool { return levelOf(t.batch.meta) >= command.LevelSecondRelease }
 
 // beginMigration begins the migration if the new level needs it.
 func (t *tx) beginMigration(level uint32) {
-	if level >= command.LevelRights && !t.hasRightsLevel() {
+	if level >= command.LevelSecondRelease && !t.hasSecondRelease() {
 		t.put(keyMigration(), &Migration{BeganUs: t.now})
 		t.events = append(t.events, Event{Kind: AccountEvent})
 	}
@@ -32,14 +32,14 @@ func (t *tx) migration() *Migration {
 	return m
 }
 
-// MigrationStep returns how far the records are converted to command.LevelRights. Below that level it is JOBS.
+// MigrationStep returns how far the records are converted to command.LevelSecondRelease. Below that level it is JOBS.
 func (v *View) MigrationStep() (Migration_Step, error) {
 	m := new(Migration)
 	if found, err := readRecord(v.txn, keyMigration(), m); found || err != nil {
 		return m.Step, err
 	}
 	meta, err := readMeta(v.txn)
-	if err != nil || levelOf(meta) < command.LevelRights {
+	if err != nil || levelOf(meta) < command.LevelSecondRelease {
 		return Migration_JOBS, err
 	}
 	return Migration_FINISHED, nil

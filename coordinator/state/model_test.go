@@ -494,7 +494,7 @@ func TestModel(t *testing.T) {
 		data, furnishing := newDataModel(rt, w, portals)
 		entries = append(entries, furnishing)
 		if m.chains = rapid.Bool().Draw(rt, "chains"); m.chains {
-			nodes.level = command.LevelSweeps
+			nodes.level = command.LevelSecondRelease
 			entries = append(entries, applyAsModel(rt, w, &command.FeatureLevel{Level: nodes.level}, ok))
 		}
 		n := rapid.IntRange(60, 250).Draw(rt, "commands")

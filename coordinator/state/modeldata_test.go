@@ -125,7 +125,7 @@ func (m *dataModel) usedBytes() int64 {
 
 // step applies a random command to the store and to the model, compares them, and returns its entry.
 func (m *dataModel) step(t *rapid.T, w *testStore) Entry {
-	hasLevel := w.s.Level() >= command.LevelData
+	hasLevel := w.s.Level() >= command.LevelSecondRelease
 	body, want := m.draw(t, hasLevel), command.Result_REFUSED
 	if hasLevel {
 		want = m.apply(body)

@@ -65,7 +65,7 @@ func TestModelOfImports(t *testing.T) {
 			}
 			return results[0].(*command.Result)
 		}
-		apply(&command.FeatureLevel{Level: command.LevelImports})
+		apply(&command.FeatureLevel{Level: command.LevelSecondRelease})
 		apply(&command.SaveUser{Name: "alice", Create: true})
 
 		const jobs = 8
@@ -137,7 +137,7 @@ func TestModelOfImports(t *testing.T) {
 
 func TestImportsNeedTheirLevel(t *testing.T) {
 	w := newTestStore(t).setUp()
-	w.ok(&command.FeatureLevel{Level: command.LevelPortals})
+	w.ok(&command.FeatureLevel{Level: command.LevelFirstRelease})
 	token := addToken(1, "alice")
 	token.Imported = true
 	for _, body := range []proto.Message{
@@ -150,7 +150,7 @@ func TestImportsNeedTheirLevel(t *testing.T) {
 // TestStagedImportIsInvisible: the files of a long manifest can be found only when the job has all its parts.
 func TestStagedImportIsInvisible(t *testing.T) {
 	w := newTestStore(t).setUp()
-	w.ok(&command.FeatureLevel{Level: command.LevelImports})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	part := func(name string) *command.ImportedPart {
 		return &command.ImportedPart{
 			Files: []*command.File{{Output: "a", Path: name, Sha256: sha(name), FormerId: name}}, Collections: []string{"a"},

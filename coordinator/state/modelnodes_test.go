@@ -74,13 +74,13 @@ func (m *nodesModel) apply(body proto.Message) command.Result_Code {
 		delete(m.nodes, c.Id)
 		m.endInvitationsOf(c.Id)
 	case *command.Migrate:
-		if m.level < command.LevelRights {
+		if m.level < command.LevelSecondRelease {
 			return command.Result_REFUSED
 		}
 	case *command.FeatureLevel:
 		m.level = max(m.level, c.Level)
 	case *command.Comparison:
-		if m.level < command.LevelComparisons {
+		if m.level < command.LevelFirstRelease {
 			return command.Result_REFUSED
 		}
 		m.compared = max(m.compared, c.Index)

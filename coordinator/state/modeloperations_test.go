@@ -16,7 +16,7 @@ import (
 	"consort/shared/siteapi"
 )
 
-// operationsModel is the part of the model for command.LevelOperations. It has the site lyon, the code checked and the
+// operationsModel is the part of the model for what operators plan. It has the site lyon, the code checked and the
 // operator carol for itself, and puts the owner of the jobs into the group team.
 type operationsModel struct {
 	removed      map[command.Remove_Kind]bool
@@ -151,7 +151,7 @@ func applyAsModel(t *rapid.T, w *testStore, body proto.Message, want command.Res
 func (m *operationsModel) step(t *rapid.T, w *testStore) Entry {
 	body := rapid.SampledFrom(m.commands(rapid.IntRange(0, 11).Draw(t, "variant"), w.time)).Draw(t, "command")
 	want := command.Result_REFUSED
-	if w.s.Level() >= command.LevelOperations {
+	if w.s.Level() >= command.LevelSecondRelease {
 		want = m.apply(body)
 	}
 	e := applyAsModel(t, w, body, want)
@@ -191,7 +191,7 @@ func (m *operationsModel) noteDeleted(jobs *model, level uint32) {
 		m.deleted[id] = true
 		var ran int64
 		for _, a := range j.attempts {
-			if level >= command.LevelOperations && (a.ran || a.state == "committed") {
+			if level >= command.LevelSecondRelease && (a.ran || a.state == "committed") {
 				ran++
 			}
 		}
@@ -201,7 +201,7 @@ func (m *operationsModel) noteDeleted(jobs *model, level uint32) {
 
 // checkSums ends the upgrade, deletes all jobs, and checks that each table has counted each job and attempt once.
 func (m *operationsModel) checkSums(t *rapid.T, w *testStore, jobs *model) {
-	applyAsModel(t, w, &command.FeatureLevel{Level: command.LevelOperations}, ok)
+	applyAsModel(t, w, &command.FeatureLevel{Level: command.LevelSecondRelease}, ok)
 	for !w.ok(&command.CountStoredUse{}).Done {
 	}
 	all := &command.DeleteJobs{Ids: slices.Sorted(maps.Keys(jobs.jobs))}
@@ -229,12 +229,12 @@ func TestOperationsNeedTheirLevel(t *testing.T) {
 	for _, body := range furnishOperations() {
 		w.ok(body)
 	}
-	w.ok(&command.FeatureLevel{Level: command.LevelOperations - 1})
+	w.ok(&command.FeatureLevel{Level: command.LevelFirstRelease})
 	commands := new(operationsModel).commands(0, w.time)
 	for _, body := range commands {
 		w.expect(command.Result_REFUSED, body)
 	}
-	w.ok(&command.FeatureLevel{Level: command.LevelOperations})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	for _, body := range commands {
 		w.ok(body)
 	}

@@ -61,7 +61,7 @@ func (m *portalsModel) apply(body proto.Message, level uint32) command.Result_Co
 		}
 		delete(m.groups, c.Name)
 	default:
-		if level < command.LevelPortals {
+		if level < command.LevelSecondRelease {
 			return command.Result_REFUSED
 		}
 		return m.applyOfPortals(body)

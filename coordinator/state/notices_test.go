@@ -171,7 +171,7 @@ func TestSetAlerts(t *testing.T) {
 	w := newTestStore(t).setUp()
 	w.ok(&command.SaveUser{Name: "ada", Create: true})
 	w.expect(command.Result_REFUSED, &command.SetAlerts{User: "ada", Alerts: NotifyMail})
-	w.ok(&command.FeatureLevel{Level: command.LevelOperations})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_NOT_FOUND, &command.SetAlerts{User: "eve", Alerts: NotifyMail})
 	w.expect(command.Result_INVALID, &command.SetAlerts{User: "ada", Alerts: "pigeon"})
 	for _, alerts := range []string{NotifyMail, NotifyWebhook, ""} {

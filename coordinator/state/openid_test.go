@@ -55,7 +55,7 @@ func TestSeveralProviders(t *testing.T) {
 	}
 	w.ok(&command.ConnectOpenID{User: "ada", Subject: "iam 1", Create: true})
 	w.expect(command.Result_REFUSED, &command.ConnectOpenID{User: "ada", Subject: "orcid 1", Add: true})
-	w.ok(&command.FeatureLevel{Level: command.LevelRights})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_EXISTS, &command.ConnectOpenID{User: "ada", Subject: "orcid 1"}) // as the first release
 	w.ok(&command.ConnectOpenID{User: "ada", Subject: "orcid 1", Add: true})
 	w.expect(command.Result_EXISTS, &command.ConnectOpenID{User: "ada", Subject: "orcid 2", Add: true})

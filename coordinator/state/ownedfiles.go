@@ -6,7 +6,7 @@ import (
 	"consort/coordinator/command"
 )
 
-// From level 5, an input counts once for its owner, however many jobs have it. A file of a definition counts once for
+// From level 11, an input counts once for its owner, however many jobs have it. A file of a definition counts once for
 // the user who uploaded it, however many versions of that definition have it.
 
 // countInputs replaces the inputs of a job in the usage of its owner. It returns by how many bytes the usage has grown.
@@ -56,7 +56,7 @@ func (t *tx) addBytes(owner string, ofJobs, ofDefinitions int64) {
 
 // countVersion counts the files of a new version for its uploader, or refuses it. others are the stored versions.
 func (t *tx) countVersion(d *Definition, others []*Definition) *command.Result {
-	if !t.hasRightsLevel() || d.PublishedBy == command.PrincipalLeader {
+	if !t.hasSecondRelease() || d.PublishedBy == command.PrincipalLeader {
 		return nil
 	}
 	d.Counted = true

@@ -27,7 +27,7 @@ func (w *testStore) stopWith(epoch uint64, content string) {
 // TestCheckpointIsKept: only the newest checkpoint has references, and only until the job ends.
 func TestCheckpointIsKept(t *testing.T) {
 	w := newTestStore(t).setUp()
-	w.ok(&command.FeatureLevel{Level: command.LevelLongJobs})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	wantKept := func(when, want string) {
 		t.Helper()
 		w.view(func(v *View) error {
@@ -65,7 +65,7 @@ func TestCheckpointIsKept(t *testing.T) {
 // staged between the two could name any hash, and the next attempt could download that file.
 func TestCheckpointHasOnlyCheckedParts(t *testing.T) {
 	w := newTestStore(t).setUp()
-	w.ok(&command.FeatureLevel{Level: command.LevelLongJobs})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	epoch := w.running(1)
 	id, site := jobID(1), w.head(jobID(1)).Site
 	own := []*command.File{{Output: ".checkpoint", Path: "state", Sha256: sha("own"), Size: 3}}

@@ -20,12 +20,12 @@ func TestCommandsOfPortals(t *testing.T) {
 	session := startSession(1, "", w.time+3600e6)
 	session.User, session.Method, session.Origin, session.Codes = user.User, LoginByPortal, "https://a", token.Codes
 
-	w.ok(&command.FeatureLevel{Level: command.LevelSweeps})
+	w.ok(&command.FeatureLevel{Level: command.LevelFirstRelease})
 	for _, body := range []proto.Message{user, token, session, &command.RecordLogin{Method: LoginByPortal, Failed: true}} {
 		w.expect(command.Result_REFUSED, body)
 	}
 
-	w.ok(&command.FeatureLevel{Level: command.LevelPortals})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_NOT_FOUND, token)
 	token.Codes = nil
 	w.expect(command.Result_INVALID, token)
@@ -44,7 +44,7 @@ func TestCommandsOfPortals(t *testing.T) {
 // withApplication returns a store with the application archive, its token 0 and its user ada@archive.
 func withApplication(t *testing.T) *testStore {
 	w := newTestStore(t).setUp()
-	w.ok(&command.FeatureLevel{Level: command.LevelPortals})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.ok(applicationToken(0, "archive"))
 	w.ok(&command.AddApplicationUser{User: "ada@archive", Application: "archive"})
 	return w

@@ -479,8 +479,8 @@ type Job struct {
 	Priority         int32    `protobuf:"zigzag32,71,opt,name=priority,proto3" json:"priority,omitempty"`                            // -10 to 10, among the jobs of its owner; greater is earlier
 	First            bool     `protobuf:"varint,72,opt,name=first,proto3" json:"first,omitempty"`                                    // an operator has put it before the jobs of all owners
 	FailedSites      []string `protobuf:"bytes,73,rep,name=failed_sites,json=failedSites,proto3" json:"failed_sites,omitempty"`      // where an attempt failed because of the site; the last 10, the newest last
-	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 5
-	// These are from level 6.
+	InputsShared     bool     `protobuf:"varint,140,opt,name=inputs_shared,json=inputsShared,proto3" json:"inputs_shared,omitempty"` // its inputs count through OwnedInput, not through input_bytes; from level 11
+	// These are from level 11.
 	Waiting       bool     `protobuf:"varint,150,opt,name=waiting,proto3" json:"waiting,omitempty"` // QUEUED, but some inputs are AWAITED, so no site can get it
 	Awaits        []string `protobuf:"bytes,151,rep,name=awaits,proto3" json:"awaits,omitempty"`    // the jobs and sweeps of its AWAITED inputs, also after it has got their files
 	ReuseLater    bool     `protobuf:"varint,152,opt,name=reuse_later,json=reuseLater,proto3" json:"reuse_later,omitempty"`
@@ -492,7 +492,7 @@ type Job struct {
 	ReplacedBy    string   `protobuf:"bytes,174,opt,name=replaced_by,json=replacedBy,proto3" json:"replaced_by,omitempty"`
 	FailedBy      string   `protobuf:"bytes,175,opt,name=failed_by,json=failedBy,proto3" json:"failed_by,omitempty"`           // the job or sweep whose failure is the only reason why this job is in ERROR
 	SharedAlone   bool     `protobuf:"varint,190,opt,name=shared_alone,json=sharedAlone,proto3" json:"shared_alone,omitempty"` // it has got readers that its sweep may not have
-	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 8
+	Former        *Former  `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                               // only of an imported job; from level 11
 	// These are from level 11, for a job with checkpoints.
 	Checkpoint       *command.Checkpoint   `protobuf:"bytes,400,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // from which the next attempt continues; absent when the job has ended
 	StoppedParts     int32                 `protobuf:"varint,401,opt,name=stopped_parts,json=stoppedParts,proto3" json:"stopped_parts,omitempty"`
@@ -1311,7 +1311,7 @@ type Spec struct {
 	Retry              *command.Retry         `protobuf:"bytes,4,opt,name=retry,proto3" json:"retry,omitempty"`
 	Externals          []*External            `protobuf:"bytes,5,rep,name=externals,proto3" json:"externals,omitempty"` // set when the job is deleted, in place of its inputs by URL
 	SiteChoice         *command.SiteChoice    `protobuf:"bytes,6,opt,name=site_choice,json=siteChoice,proto3" json:"site_choice,omitempty"`
-	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 3
+	CoordinatorVersion string                 `protobuf:"bytes,7,opt,name=coordinator_version,json=coordinatorVersion,proto3" json:"coordinator_version,omitempty"` // of the node that created the job; empty if that was before level 11
 	Asked              []*command.Input       `protobuf:"bytes,150,rep,name=asked,proto3" json:"asked,omitempty"`                                                   // its inputs while it waited, after ResolveJob has replaced them
 	IgnoredFields      string                 `protobuf:"bytes,230,opt,name=ignored_fields,json=ignoredFields,proto3" json:"ignored_fields,omitempty"`              // as in CreateJob
 	MoreMemory         *bool                  `protobuf:"varint,420,opt,name=more_memory,json=moreMemory,proto3,oneof" json:"more_memory,omitempty"`                // as in CreateJob
@@ -1567,7 +1567,7 @@ type Attempt struct {
 	EarlierPartsMs int64                 `protobuf:"varint,402,opt,name=earlier_parts_ms,json=earlierPartsMs,proto3" json:"earlier_parts_ms,omitempty"` // of the run limit that were over when it began
 	Checkpoint     *command.Checkpoint   `protobuf:"bytes,403,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                  // that it has left, if that was new
 	RaisedMemory   *command.RaisedMemory `protobuf:"bytes,420,opt,name=raised_memory,json=raisedMemory,proto3" json:"raised_memory,omitempty"`          // of the job, at the time of the lease
-	Counted        *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                                        // these from level 9
+	Counted        *CountedUse           `protobuf:"bytes,240,opt,name=counted,proto3" json:"counted,omitempty"`                                        // these from level 11
 	Energy         *command.Energy       `protobuf:"bytes,241,opt,name=energy,proto3" json:"energy,omitempty"`                                          // of the site, at the time of the lease
 	TestOutcome    string                `protobuf:"bytes,280,opt,name=test_outcome,json=testOutcome,proto3" json:"test_outcome,omitempty"`             // failed or differs, if the code's test had that outcome there at the lease
 	unknownFields  protoimpl.UnknownFields
@@ -1964,7 +1964,7 @@ func (x *YearOfUse) GetMonths() []int64 {
 	return nil
 }
 
-// UncountedUse exists until the attempts from before level 9 are counted.
+// UncountedUse exists until the attempts from before level 11 are counted.
 type UncountedUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NextKey       []byte                 `protobuf:"bytes,1,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
@@ -2136,7 +2136,7 @@ type Results struct {
 	Parts         int32                  `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`
 	Outputs       []*command.Output      `protobuf:"bytes,3,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	Notes         []string               `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`                               // only of reused results: the notes of the attempt that made them
-	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; from level 6
+	Values        []*command.Value       `protobuf:"bytes,160,rep,name=values,proto3" json:"values,omitempty"`                           // that the code has returned; from level 11
 	ValueNotes    []string               `protobuf:"bytes,161,rep,name=value_notes,json=valueNotes,proto3" json:"value_notes,omitempty"` // which values are left out, and why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2229,7 +2229,7 @@ type Definition struct {
 	StatusReason        string                             `protobuf:"bytes,11,opt,name=status_reason,json=statusReason,proto3" json:"status_reason,omitempty"`
 	ExactNumbers        bool                               `protobuf:"varint,20,opt,name=exact_numbers,json=exactNumbers,proto3" json:"exact_numbers,omitempty"` // as in PublishDefinition
 	WithdrawnByOperator bool                               `protobuf:"varint,12,opt,name=withdrawn_by_operator,json=withdrawnByOperator,proto3" json:"withdrawn_by_operator,omitempty"`
-	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"` // its files count for the limit of published_by; not for those from before level 5
+	Counted             bool                               `protobuf:"varint,13,opt,name=counted,proto3" json:"counted,omitempty"` // its files count for the limit of published_by; not for those from before level 11
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2622,7 +2622,7 @@ func (x *Upload) GetExpiresUs() int64 {
 	return 0
 }
 
-// Migration is the progress of converting the records from before level 5. A newer cluster has none.
+// Migration is the progress of converting the records from before level 11. A newer cluster has none.
 type Migration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          Migration_Step         `protobuf:"varint,1,opt,name=step,proto3,enum=consort.state.v1.Migration_Step" json:"step,omitempty"`
@@ -2691,7 +2691,7 @@ func (x *Migration) GetLateSites() []string {
 	return nil
 }
 
-// LastBackup is the newest backup that was completed; from level 9.
+// LastBackup is the newest backup that was completed; from level 11.
 type LastBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TimeUs        int64                  `protobuf:"varint,1,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"`                   // of its state
@@ -2757,12 +2757,12 @@ type Site struct {
 	RevokedUs      int64                  `protobuf:"varint,9,opt,name=revoked_us,json=revokedUs,proto3" json:"revoked_us,omitempty"`
 	LastFragment   uint64                 `protobuf:"varint,10,opt,name=last_fragment,json=lastFragment,proto3" json:"last_fragment,omitempty"`   // greatest number of a stored fragment
 	FormerKeys     [][]byte               `protobuf:"bytes,11,rep,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`          // earlier public keys: older fragments are signed with them
-	Energy         *command.Energy        `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                                   // at its last lease; from level 9
+	Energy         *command.Energy        `protobuf:"bytes,240,opt,name=energy,proto3" json:"energy,omitempty"`                                   // at its last lease; from level 11
 	ClosedUs       int64                  `protobuf:"varint,12,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`               // since when it is drained: it gets no new jobs; 0: it is not
 	ClosedMessage  string                 `protobuf:"bytes,13,opt,name=closed_message,json=closedMessage,proto3" json:"closed_message,omitempty"` // for users
-	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 9
-	ExposedKey     []byte                 `protobuf:"bytes,340,opt,name=exposed_key,json=exposedKey,proto3" json:"exposed_key,omitempty"`         // a public key whose private part jobs could get; from level 10
-	// These are from level 9.
+	RemovedUs      int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`           // it is revoked too; from level 11
+	ExposedKey     []byte                 `protobuf:"bytes,340,opt,name=exposed_key,json=exposedKey,proto3" json:"exposed_key,omitempty"`         // a public key whose private part jobs could get; from level 11
+	// These are from level 11.
 	Downtimes        []*command.Downtime `protobuf:"bytes,280,rep,name=downtimes,proto3" json:"downtimes,omitempty"`                        // by start; some may have ended
 	FailedTests      []string            `protobuf:"bytes,281,rep,name=failed_tests,json=failedTests,proto3" json:"failed_tests,omitempty"` // name@version of the codes whose SiteTest has that outcome
 	DifferingTests   []string            `protobuf:"bytes,282,rep,name=differing_tests,json=differingTests,proto3" json:"differing_tests,omitempty"`
@@ -3203,7 +3203,7 @@ type ClosedDefinition struct {
 	ClosedUs      int64                  `protobuf:"varint,2,opt,name=closed_us,json=closedUs,proto3" json:"closed_us,omitempty"`
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"` // for users
 	ByOperator    bool                   `protobuf:"varint,4,opt,name=by_operator,json=byOperator,proto3" json:"by_operator,omitempty"`
-	Removed       bool                   `protobuf:"varint,300,opt,name=removed,proto3" json:"removed,omitempty"` // so it stays closed; from level 9
+	Removed       bool                   `protobuf:"varint,300,opt,name=removed,proto3" json:"removed,omitempty"` // so it stays closed; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3741,12 +3741,12 @@ type User struct {
 	MoreOidcSubjects []string               `protobuf:"bytes,150,rep,name=more_oidc_subjects,json=moreOidcSubjects,proto3" json:"more_oidc_subjects,omitempty"` // at further providers, one for each; only with oidc_subject
 	WebhookUrl       string                 `protobuf:"bytes,60,opt,name=webhook_url,json=webhookUrl,proto3" json:"webhook_url,omitempty"`                      // gets the notices of jobs; empty: none
 	WebhookSalt      []byte                 `protobuf:"bytes,61,opt,name=webhook_salt,json=webhookSalt,proto3" json:"webhook_salt,omitempty"`                   // from which the secret of the webhook is derived
-	Alerts           string                 `protobuf:"bytes,260,opt,name=alerts,proto3" json:"alerts,omitempty"`                                               // mail, webhook: how the user hears of what needs attention; from level 9
+	Alerts           string                 `protobuf:"bytes,260,opt,name=alerts,proto3" json:"alerts,omitempty"`                                               // mail, webhook: how the user hears of what needs attention; from level 11
 	Invitation       *Invitation            `protobuf:"bytes,12,opt,name=invitation,proto3" json:"invitation,omitempty"`                                        // until the user has set a password with it
-	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 7
-	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 8
-	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 9
-	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 10
+	Application      string                 `protobuf:"bytes,200,opt,name=application,proto3" json:"application,omitempty"`                                     // that acts for the user, who cannot log in otherwise; from level 11
+	Former           *command.FormerUser    `protobuf:"bytes,210,opt,name=former,proto3" json:"former,omitempty"`                                               // only of an imported user; from level 11
+	RemovedUs        int64                  `protobuf:"varint,300,opt,name=removed_us,json=removedUs,proto3" json:"removed_us,omitempty"`                       // it is disabled too; from level 11
+	Credentials      []*command.Credential  `protobuf:"bytes,340,rep,name=credentials,proto3" json:"credentials,omitempty"`                                     // by name; from level 11
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -3984,7 +3984,7 @@ type Group struct {
 	Share            int32                  `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`                                                 // of the federation's cores, relative to other groups; 0: 1
 	Application      bool                   `protobuf:"varint,200,opt,name=application,proto3" json:"application,omitempty"`                                   // it belongs to the application with its name
 	ApplicationUsers int32                  `protobuf:"varint,201,opt,name=application_users,json=applicationUsers,proto3" json:"application_users,omitempty"` // how many users that application has
-	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 9
+	Budgets          []*Budget              `protobuf:"bytes,240,rep,name=budgets,proto3" json:"budgets,omitempty"`                                            // from level 11
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4097,7 +4097,7 @@ type Token struct {
 	Session       *Session               `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`                            // only for the token of a login
 	CreatedWith   string                 `protobuf:"bytes,11,opt,name=created_with,json=createdWith,proto3" json:"created_with,omitempty"` // id of the token with which it was created; it ends with that one
 	Codes         []string               `protobuf:"bytes,200,rep,name=codes,proto3" json:"codes,omitempty"`                               // it is only for the user's own jobs of these definitions; none: no such limit
-	Imported      bool                   `protobuf:"varint,210,opt,name=imported,proto3" json:"imported,omitempty"`                        // another system has made it; from level 8
+	Imported      bool                   `protobuf:"varint,210,opt,name=imported,proto3" json:"imported,omitempty"`                        // another system has made it; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4228,7 +4228,7 @@ type Session struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`   // password, token, openid, portal
 	Client        string                 `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`   // address of the client
-	Origin        string                 `protobuf:"bytes,200,opt,name=origin,proto3" json:"origin,omitempty"` // of the portal's page that got the token; from level 7
+	Origin        string                 `protobuf:"bytes,200,opt,name=origin,proto3" json:"origin,omitempty"` // of the portal's page that got the token; from level 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

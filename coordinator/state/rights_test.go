@@ -15,7 +15,7 @@ import (
 // upgrade raises the level and runs the migration. It returns the number of its commands.
 func (w *testStore) upgrade() (commands int) {
 	w.t.Helper()
-	w.ok(&command.FeatureLevel{Level: command.LevelRights})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	for !w.ok(&command.Migrate{Finish: true}).Done {
 		commands++
 	}
@@ -100,7 +100,7 @@ func TestMigrationToRights(t *testing.T) {
 	w.wantBytes("alice", jobs*MaxInputs*10, "before the upgrade")
 
 	w.time += 2 * DraftLife.Microseconds()
-	w.ok(&command.FeatureLevel{Level: command.LevelRights})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_REFUSED, &command.DeleteDraft{Name: "mine", Version: "1-draft1"})
 	w.ok(&command.Migrate{})
 	w.ok(&command.DeleteJobs{Ids: []string{jobID(2), jobID(1 + jobs)}}) // one is converted, and one is not

@@ -15,7 +15,7 @@ func TestRunLimitAtSite(t *testing.T) {
 	w.ok(createJob(1))
 	w.lease(1)
 	w.ok(limit(10)) // old logs must give the same state as before
-	w.ok(&command.FeatureLevel{Level: command.LevelFolders})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	w.expect(command.Result_ILLEGAL_PHASE, limit(11))
 	w.ok(limit(10))
 

@@ -18,7 +18,7 @@ func keySiteDay(site string) key { return newKey(tagSiteDay).text(site) }
 
 // noteAtSite stores what an attempt that has ended shows about its site.
 func (t *tx) noteAtSite(j *Job, a *Attempt) {
-	if levelOf(t.batch.meta) < command.LevelOperations || j.IsTest() || a.State == AttemptReturned {
+	if levelOf(t.batch.meta) < command.LevelSecondRelease || j.IsTest() || a.State == AttemptReturned {
 		return
 	}
 	day, class := new(SiteDay), definition.Class(a.Class)

@@ -35,7 +35,7 @@ func (w *testStore) jobsWithStays() (jobs []string) {
 
 func TestChangesOfStay(t *testing.T) {
 	w, n := newTestStore(t).setUp(), 0
-	w.ok(&command.FeatureLevel{Level: command.LevelData})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	rapid.Check(t, func(t *rapid.T) {
 		n++
 		f := w.stayed(n)
@@ -83,7 +83,7 @@ func TestFileAtSiteIsUsedOnlyAfterItsArrival(t *testing.T) {
 		},
 	} {
 		w := newTestStore(t).setUp()
-		w.ok(&command.FeatureLevel{Level: command.LevelData})
+		w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 		f := w.stayed(1)
 		before := w.isUsedFile(f.Sha256)
 		arrival(w, f)

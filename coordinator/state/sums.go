@@ -174,7 +174,7 @@ func (v *View) Sums(q SumQuery, visit func(Names, iter.Seq2[Month, *Sum])) error
 	return err
 }
 
-// HasUncountedUse reports whether the sums still lack jobs from before command.LevelOperations.
+// HasUncountedUse reports whether the sums still lack jobs from before command.LevelSecondRelease.
 func (v *View) HasUncountedUse() (bool, error) {
 	_, err := readOne(v, keyUncounted(), new(UncountedUse))
 	if errors.Is(err, ErrNotFound) {

@@ -94,7 +94,7 @@ func (w *testStore) remove(n int) {
 }
 
 func TestSumsCountFailedAttemptsAndOutliveJobs(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	w.startWide(1)
 	w.endAfter(1, 1, "node")
 	w.ok(&command.ReturnLease{Job: jobID(1), Epoch: w.lease(1), Site: "obs"}) // it never ran
@@ -105,7 +105,7 @@ func TestSumsCountFailedAttemptsAndOutliveJobs(t *testing.T) {
 }
 
 func TestJobCountsWhereItsCodeStarted(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	w.startWide(1)
 	w.ok(&command.FailAttempt{
 		Job: jobID(1), Epoch: 1, Site: "obs", Class: "node", Message: siteapi.SoftwareFailure("obs") + ": no module",
@@ -118,7 +118,7 @@ func TestJobCountsWhereItsCodeStarted(t *testing.T) {
 }
 
 func TestSumsAreDividedAmongMonths(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	next := january + 12
 	w.startWide(1)
 	w.time = next.Start().Add(-time.Hour - 2*time.Second).UnixMicro() // two commands follow
@@ -127,7 +127,7 @@ func TestSumsAreDividedAmongMonths(t *testing.T) {
 }
 
 func TestLostAttemptCountsOnce(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	w.startWide(1)
 	w.time += 72 * hour * 1000
 	w.ok(&command.FailAttempt{Job: jobID(1), Epoch: 1, Site: "obs", Class: "lost", MayResume: true})
@@ -140,7 +140,7 @@ func TestLostAttemptCountsOnce(t *testing.T) {
 }
 
 func TestDeletingARunningJobDoesNotHideItsUse(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	w.startWide(1)
 	w.time += hour*1000 - 1e6
 	w.remove(1)
@@ -149,7 +149,7 @@ func TestDeletingARunningJobDoesNotHideItsUse(t *testing.T) {
 }
 
 func TestWrongTimesOfASiteDoNotSpoilTheSums(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	for n, seconds := range []float64{math.NaN(), -5, math.Inf(1)} {
 		w.startWide(n)
 		w.ok(&command.FailAttempt{Job: jobID(n), Epoch: 1, Site: "obs", Class: "user",
@@ -167,7 +167,7 @@ func TestWrongTimesOfASiteDoNotSpoilTheSums(t *testing.T) {
 // TestStoredJobsAreCountedOnce changes jobs on both sides of the migration's position.
 func TestStoredJobsAreCountedOnce(t *testing.T) {
 	const jobs = maxMigrated/2 + 20 // with two attempts each
-	w := newSumStore(t, command.LevelOperations-1)
+	w := newSumStore(t, command.LevelFirstRelease)
 	for n := range jobs + 2 {
 		w.startWide(n)
 		w.endAfter(n, 1, "node")
@@ -180,7 +180,7 @@ func TestStoredJobsAreCountedOnce(t *testing.T) {
 	w.expect(command.Result_REFUSED, &command.CountStoredUse{})
 	diff(t, map[Month]Sum{}, w.sums())
 
-	w.ok(&command.FeatureLevel{Level: command.LevelOperations})
+	w.ok(&command.FeatureLevel{Level: command.LevelSecondRelease})
 	if w.ok(&command.CountStoredUse{}).Done {
 		t.Fatal("one command has counted all jobs; the test needs more of them")
 	}
@@ -228,7 +228,7 @@ func TestEnergyOfAttempt(t *testing.T) {
 }
 
 func TestBudgets(t *testing.T) {
-	w := newSumStore(t, command.LevelOperations)
+	w := newSumStore(t, command.LevelSecondRelease)
 	w.enrol("other")
 	budget := func(site string, hours int64) *command.SetBudget {
 		return &command.SetBudget{Group: "radio", Site: site, After: int32(january - 3), Before: int32(january + 1), CoreMs: hours * hour}

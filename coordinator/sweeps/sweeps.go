@@ -62,9 +62,9 @@ func (s *Service) view(ctx context.Context, fn func(*state.View) error) error {
 
 // checkLevel refuses sweeps while older nodes could not apply their commands.
 func (s *Service) checkLevel() error {
-	if s.cfg.State.Level() < command.LevelSweeps {
+	if s.cfg.State.Level() < command.LevelSecondRelease {
 		return fmt.Errorf("%w: sweeps need feature level %d; an operator raises it with: consort cluster upgrade",
-			command.ErrInvalid, command.LevelSweeps)
+			command.ErrInvalid, command.LevelSecondRelease)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (t *Tester) Run(ctx context.Context) {
 
 // round ends the runs whose jobs have ended, and starts those that are due.
 func (t *Tester) round(ctx context.Context) error {
-	if t.cfg.State.Level() < command.LevelOperations {
+	if t.cfg.State.Level() < command.LevelSecondRelease {
 		return nil
 	}
 	records, err := t.records()

@@ -16,7 +16,7 @@ import (
 
 // ErrLevel is returned in a cluster that keeps no sums yet.
 var ErrLevel = fmt.Errorf("%w: sums of use and budgets need feature level %d; see consort cluster upgrade",
-	command.ErrInvalid, command.LevelOperations)
+	command.ErrInvalid, command.LevelSecondRelease)
 
 // State is the replicated state.
 type State interface {
@@ -38,7 +38,7 @@ func (s *Service) view(ctx context.Context, read func(*state.View) error) error 
 	if err := s.Log.WaitRead(ctx); err != nil {
 		return err
 	}
-	if s.State.Level() < command.LevelOperations {
+	if s.State.Level() < command.LevelSecondRelease {
 		return ErrLevel
 	}
 	return s.State.View(read)

@@ -131,11 +131,11 @@ func measureReportPages(ctx context.Context, b *bench, s *server, jobs int) erro
 
 // measureCounting compares the CPU time for the sums with what coordinator and agent need for a whole job.
 func measureCounting(ctx context.Context, b *bench) error {
-	without, err := applyJobs(b, command.LevelOperations-1)
+	without, err := applyJobs(b, command.LevelFirstRelease)
 	if err != nil {
 		return err
 	}
-	with, err := applyJobs(b, command.LevelOperations)
+	with, err := applyJobs(b, command.LevelSecondRelease)
 	if err != nil {
 		return err
 	}

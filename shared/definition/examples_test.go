@@ -27,8 +27,8 @@ func TestKeysOfInputs(t *testing.T) {
 				"input = [{ name = 'i', %s }]\nrun.command = ['true']\noutput = [{ name = 'o', main = true, file = 'o' }]", keys),
 			"a.yaml": []byte("a: 1\n"), "a.fits": {0, 1},
 		})
-		if want == "" && (err != nil || b.Definition.Level() != LevelData) {
-			t.Errorf("%s: got %v, want a definition of level %d", keys, err, LevelData)
+		if want == "" && (err != nil || b.Definition.Level() != LevelSecondRelease) {
+			t.Errorf("%s: got %v, want a definition of level %d", keys, err, LevelSecondRelease)
 		} else if want != "" && !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", keys, err, want)
 		}
@@ -36,13 +36,21 @@ func TestKeysOfInputs(t *testing.T) {
 }
 
 func TestPlainOptions(t *testing.T) {
-	d := mustHaveKeys(t, `parameter = [{ name = "band", options = ["g", { value = "r", title = "red" }] },
+	inFormat1 := func(keys string) *Definition {
+		d, err := withKeys(1, keys)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	d := inFormat1(`parameter = [{ name = "band", options = ["g", { value = "r", title = "red" }] },
 		{ name = "x", type = "double", options = [0.1, 2] }]`)
 	got := append(d.Parameters[0].Options, d.Parameters[1].Options...)
-	if want := []Option{{"g", ""}, {"r", "red"}, {"0.1", ""}, {"2", ""}}; !slices.Equal(got, want) || d.Level() != LevelData {
-		t.Errorf("got %v and level %d, want %v and %d", got, d.Level(), want, LevelData)
+	want := []Option{{"g", ""}, {"r", "red"}, {"0.1", ""}, {"2", ""}}
+	if !slices.Equal(got, want) || d.Level() != LevelSecondRelease {
+		t.Errorf("got %v and level %d, want %v and %d", got, d.Level(), want, LevelSecondRelease)
 	}
-	if d := mustHaveKeys(t, `parameter = [{ name = "band", options = [{ Value = "g" }] }]`); d.Level() == LevelData {
+	if d := inFormat1(`parameter = [{ name = "band", options = [{ Value = "g" }] }]`); d.Level() != LevelFirst {
 		t.Error("options with tables need no newer agent")
 	}
 	for options, want := range map[string]string{
@@ -59,24 +67,27 @@ func TestPlainOptions(t *testing.T) {
 func TestRaisingResources(t *testing.T) {
 	more := map[string][]string{"resource_cores": {"16"}, "resource_memory": {"64 GiB"}}
 	for _, c := range []struct {
-		format         int
-		resources      string
-		refused, level int
+		format    int
+		resources string
+		refused   int
 	}{
-		{2, "{}", 0, LevelData},
-		{2, "{ cores = 2, memory = { default = '1 GiB', min = '1 MiB' } }", 0, LevelData},
-		{2, "{ cores = { default = 2, max = 2 } }", 1, LevelData},
-		{2, "{ cores = { default = 1, max = 16 }, memory = { default = '1 GiB', max = '64 GiB' } }", 0, LevelFirst},
-		{2, "{ cores = 32, memory = '128 GiB' }", 2, LevelFirst}, // less than the author asks for
-		{1, "{ cores = 2 }", 2, LevelFirst},
+		{2, "{}", 0},
+		{2, "{ cores = 2, memory = { default = '1 GiB', min = '1 MiB' } }", 0},
+		{2, "{ cores = { default = 2, max = 2 } }", 1},
+		{2, "{ cores = { default = 1, max = 16 }, memory = { default = '1 GiB', max = '64 GiB' } }", 0},
+		{2, "{ cores = 32, memory = '128 GiB' }", 2}, // less than the author asks for
+		{1, "{ cores = 2 }", 2},
 	} {
 		d, err := withKeys(c.format, "resources = "+c.resources)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r, problems := d.Resources(more)
-		if level := d.Limits.ResourcesLevel(r.Cores, r.MemoryBytes); len(problems) != c.refused || level != c.level {
-			t.Errorf("%+v: got %v and level %d", c, problems, level)
+		if len(problems) != c.refused {
+			t.Errorf("%+v: got %v", c, problems)
+		}
+		if c.refused == 0 && d.Level() != LevelSecondRelease {
+			t.Errorf("%+v: got level %d, whose agents refuse more than the default", c, d.Level())
 		}
 		if c.refused == 0 && (r.Cores != 16 || r.MemoryBytes != int64(64*config.GiB)) {
 			t.Errorf("%+v: got %+v, want what was asked for", c, r)

@@ -40,16 +40,16 @@ func TestFoldersAndPatternsInFiles(t *testing.T) {
 		level                  int
 	}{
 		{`'a[1].txt', '.env'`, "a[1].txt .env", "", LevelFirst},
-		{`'a[0-9].txt', '{a,b}.*'`, "a1.txt {a,b}.c", "", LevelFolders},
-		{`'*.py'`, "a.py lib.py", "", LevelFolders},
-		{`'lib'`, "lib/b.py lib/sub/c.py lib/sub/d.dat", cache, LevelFolders},
-		{`'lib/sub/', 'lib/sub/c.py', 'lib/s*'`, "lib/sub/d.dat lib/sub/c.py", "", LevelFolders},
-		{`'lib/*/'`, "lib/sub/c.py lib/sub/d.dat", cache, LevelFolders},
-		{`'lib/**/*.dat'`, "lib/sub/d.dat", cache, LevelFolders},
-		{`'**/*.py'`, "a.py lib.py lib/b.py lib/sub/c.py", `".git" (hidden), ` + cache + ", " + link, LevelFolders},
-		{`'z[1]'`, "z[1]/0/0", `"z[1]/.zarray" (hidden), "z[1]/0/.zattrs" (hidden)`, LevelFolders},
-		{`'z[1]', 'z*/**/.z*'`, "z[1]/0/0 z[1]/.zarray z[1]/0/.zattrs", "", LevelFolders},
-		{`'.*'`, ".env", `".git" (its path must not be in .git)`, LevelFolders},
+		{`'a[0-9].txt', '{a,b}.*'`, "a1.txt {a,b}.c", "", LevelSecondRelease},
+		{`'*.py'`, "a.py lib.py", "", LevelSecondRelease},
+		{`'lib'`, "lib/b.py lib/sub/c.py lib/sub/d.dat", cache, LevelSecondRelease},
+		{`'lib/sub/', 'lib/sub/c.py', 'lib/s*'`, "lib/sub/d.dat lib/sub/c.py", "", LevelSecondRelease},
+		{`'lib/*/'`, "lib/sub/c.py lib/sub/d.dat", cache, LevelSecondRelease},
+		{`'lib/**/*.dat'`, "lib/sub/d.dat", cache, LevelSecondRelease},
+		{`'**/*.py'`, "a.py lib.py lib/b.py lib/sub/c.py", `".git" (hidden), ` + cache + ", " + link, LevelSecondRelease},
+		{`'z[1]'`, "z[1]/0/0", `"z[1]/.zarray" (hidden), "z[1]/0/.zattrs" (hidden)`, LevelSecondRelease},
+		{`'z[1]', 'z*/**/.z*'`, "z[1]/0/0 z[1]/.zarray z[1]/0/.zattrs", "", LevelSecondRelease},
+		{`'.*'`, ".env", `".git" (its path must not be in .git)`, LevelSecondRelease},
 	} {
 		b, err := Load(untidyFolder(c.entries), "x")
 		if err != nil {

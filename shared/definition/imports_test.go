@@ -28,7 +28,7 @@ func mustHaveKeys(t *testing.T, keys string) *Definition {
 	return d
 }
 
-func TestKeysOfLevelImports(t *testing.T) {
+func TestKeysForImportedCodes(t *testing.T) {
 	for _, keys := range []string{
 		"parameter = [{ name = 'n', type = 'int', verbatim = true }]",
 		"input = [{ name = 'i', from = ['id'], as_text = true }]",
@@ -39,8 +39,8 @@ func TestKeysOfLevelImports(t *testing.T) {
 			"output = [{ name = 'o', main = true, name_from = 'p', multiplicity = '*' }]",
 		"run.command = ['echo', '{job.id}']",
 	} {
-		if level := mustHaveKeys(t, keys).Level(); level != LevelImports {
-			t.Errorf("%s: level %d, want %d", keys, level, LevelImports)
+		if level := mustHaveKeys(t, keys).Level(); level != LevelSecondRelease {
+			t.Errorf("%s: level %d, want %d", keys, level, LevelSecondRelease)
 		}
 		if _, err := withKeys(1, keys); err == nil {
 			t.Errorf("%s: accepted in format 1", keys)

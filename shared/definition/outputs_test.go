@@ -81,16 +81,16 @@ func TestLevels(t *testing.T) {
 	const one = "output = [{ name = 'a', main = true, file = 'a' }]\n"
 	for keys, want := range map[string]int{
 		one: LevelFirst,
-		one + "input = [{ name = 'i', writable = true }]":         LevelFolders,
-		"output = [{ name = 'a', main = true, file = '**/a.x' }]": LevelFolders,
+		one + "input = [{ name = 'i', writable = true }]":         LevelSecondRelease,
+		"output = [{ name = 'a', main = true, file = '**/a.x' }]": LevelSecondRelease,
 	} {
 		if got, second := withOutputs(t, "1", keys).Level(), withOutputs(t, "2", keys).Level(); got != want || second < 2 {
 			t.Errorf("%s: got level %d, and %d in format 2; want %d", keys, got, second, want)
 		}
 	}
 
-	if got := withOutputs(t, "1", one+"retry.more_memory = false").Level(); got != LevelCheckpoints {
-		t.Errorf("retry.more_memory: got level %d, want %d", got, LevelCheckpoints)
+	if got := withOutputs(t, "1", one+"retry.more_memory = false").Level(); got != LevelSecondRelease {
+		t.Errorf("retry.more_memory: got level %d, want %d", got, LevelSecondRelease)
 	}
 
 	if got := withOutputs(t, "1", one+"run.pack = false").Level(); got != LevelThirdRelease {

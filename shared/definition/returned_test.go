@@ -22,7 +22,9 @@ value = [{ name = "p", unit = "d", ucd = "time.period", description = "Period" }
 }
 
 func TestLevelOfReturnedValues(t *testing.T) {
-	for keys, want := range map[string]int{"": LevelFirst, "values = true": LevelReturns, "values = false": LevelReturns} {
+	for keys, want := range map[string]int{
+		"": LevelFirst, "values = true": LevelSecondRelease, "values = false": LevelSecondRelease,
+	} {
 		if got := withOutputs(t, "1", fitOutput+keys).Level(); got != want {
 			t.Errorf("with %q: got level %d, want %d", keys, got, want)
 		}
@@ -31,8 +33,8 @@ func TestLevelOfReturnedValues(t *testing.T) {
 
 func TestLevelOfOutputsThatStay(t *testing.T) {
 	for _, key := range []string{"stay = true", "stay = false"} {
-		if got := withOutputs(t, "1", fitOutput+key).Level(); got != LevelData {
-			t.Errorf("with %q: got level %d, want %d", key, got, LevelData)
+		if got := withOutputs(t, "1", fitOutput+key).Level(); got != LevelSecondRelease {
+			t.Errorf("with %q: got level %d, want %d", key, got, LevelSecondRelease)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestOnlyExplicitFalseCutsTheNetwork(t *testing.T) {
 		}
 		d := bundle.Definition
 		warned := slices.ContainsFunc(d.formatWarnings(), func(w string) bool { return strings.Contains(w, "network") })
-		if d.CutsNetwork() != c.cuts || (d.Level() == LevelNetwork) != c.cuts || warned != c.warned {
+		if d.CutsNetwork() != c.cuts || c.cuts && d.Level() != LevelSecondRelease || warned != c.warned {
 			t.Errorf("format %d with %q: cuts %t, level %d, warned %t; want cuts %t with its level, warned %t",
 				c.format, c.resources, d.CutsNetwork(), d.Level(), warned, c.cuts, c.warned)
 		}
@@ -57,7 +57,7 @@ func TestS3StaysAnIdentifier(t *testing.T) {
 		for _, in := range inputs {
 			in.Default = " S3://bucket/key"
 			got, level := in.ParseReference(in.Default).Kind, (&Definition{Inputs: []Input{in}}).Level()
-			if got != want || (level == LevelData) != (want == FromURL) {
+			if got != want || (level == LevelSecondRelease) != (want == FromURL || in.AsText) {
 				t.Errorf("from %v, as text %v: got a %s at level %d, want a %s", in.From, in.AsText, got, level, want)
 			}
 		}

@@ -145,7 +145,7 @@ func TestTypedValues(t *testing.T) {
 			case got != c.want || len(doubts) > 0:
 				t.Errorf("format %d, %s=%q: got %q, %v; want %q", format, c.name, c.text, got, doubts, c.want)
 			}
-			if newer := d.ValuesLevel(values) == LevelValues; newer != c.newer {
+			if newer := d.ValuesLevel(values) == LevelSecondRelease; newer != c.newer {
 				t.Errorf("%s=%q: needs a newer agent: %v, want %v", c.name, c.text, newer, c.newer)
 			}
 			if _, err := d.Argv(ArgvContext{Values: values}); err != nil && got[0] != '!' {
@@ -260,7 +260,7 @@ default = 59000.123456
 		want  string
 		level int
 	}{
-		{d, "map[jd:[2460000.123456789012] mjd:[59000.123456]] 3000000", LevelValues},
+		{d, "map[jd:[2460000.123456789012] mjd:[59000.123456]] 3000000", LevelSecondRelease},
 		{old, "map[jd:[2.460000123456789e+06] mjd:[59000.125]] 3e+06", LevelFirst},
 	} {
 		values, _ := c.d.Check(nil, true)
@@ -280,8 +280,8 @@ parameter = [{ name = "e", type = "double", arraysize = "2", split = true, defau
 	if argv, err := d.Argv(ArgvContext{Values: values}); fmt.Sprintf("%q", argv) != `["x" "--energy" "-0.3" "30"]` {
 		t.Errorf("got %q, %v; want an argument for each number", argv, err)
 	}
-	if d.Level() != LevelValues {
-		t.Errorf("got level %d, want %d", d.Level(), LevelValues)
+	if d.Level() != LevelSecondRelease {
+		t.Errorf("got level %d, want %d", d.Level(), LevelSecondRelease)
 	}
 }
 

@@ -66,7 +66,7 @@ func TestImport(t *testing.T) {
 		d.Input("frames").ContentType, d.Main().NameFrom, d.Input("flat").URLOf("f 1"), d.Level()}
 	want := []any{"stack-frames", "2.1", []string{"Stack_Frames"}, "stacking", "ada@obs.example", []string{"2.5"}, "9", "mag",
 		"required", "advanced", "median", []string{""},
-		[]string{"image/fits", "text/plain"}, "stack", "https://archive.example/get?id=f%201", definition.LevelImports}
+		[]string{"image/fits", "text/plain"}, "stack", "https://archive.example/get?id=f%201", definition.LevelSecondRelease}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -22,7 +22,7 @@ type release struct{ version, tags string }
 
 var (
 	current  = release{version: "v2.0.0"}
-	previous = release{version: "v1.0.0", tags: "previous"} // knows one feature level less
+	previous = release{version: "v1.0.0", tags: "previous"} // knows the feature level of the last release
 )
 
 // program returns the path of a consort. Only with -soak can its clock be moved, because that compiles all packages

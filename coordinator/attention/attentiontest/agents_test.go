@@ -27,7 +27,7 @@ func TestOldAgents(t *testing.T) {
 			has, lacks string
 		}{
 			{definition.LevelFirst, "results lack links", "checkpoints"},
-			{definition.LevelCheckpoints, "packed jobs share scratch folders", "DataLink"},
+			{definition.LevelSecondRelease, "packed jobs share scratch folders", "DataLink"},
 		} {
 			pollAt(c.level)
 			wantLines(t, n, coordtest.Operator, "site-agent paris")

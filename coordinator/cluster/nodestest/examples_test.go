@@ -31,7 +31,7 @@ func TestNewExampleWaitsForSites(t *testing.T) {
 		{"silent", nil, true},
 		{"other code", accepts(siteapi.AcceptRule{Definition: "fold"}), false},
 		{"agent that is new enough", func(r *siteapi.PollRequest) {
-			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelCheckpoints)
+			r.Capabilities.Features = siteapi.FeatureLevels(definition.LevelSecondRelease)
 		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

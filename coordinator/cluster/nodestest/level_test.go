@@ -41,7 +41,7 @@ func TestLevelRisesAfterADay(t *testing.T) {
 // refuses. Jobs and backups work, though the site and the client know the new level.
 func TestNewCommandsStayOutOfTheLog(t *testing.T) {
 	coordtest.FakeTime(t, func(t *testing.T) {
-		cfg := folderOfLevel(t, &command.FeatureLevel{Level: command.LevelOperations - 1})
+		cfg := folderOfLevel(t, &command.FeatureLevel{Level: command.LevelFirstRelease})
 		coordtest.WithTestDefinitions(&cfg)
 		w := &coordtest.World{T: t, Node: startWith(t, cfg)}
 		w.Site = w.AddSite("paris")
@@ -75,7 +75,7 @@ func TestNewCommandsStayOutOfTheLog(t *testing.T) {
 			{"PUT /announcement", `{"text": "welcome"}`},
 		} {
 			before := applied()
-			w.WantWords(w.Want(http.StatusBadRequest, send(c[0], c[1])).Text(), "feature level 9")
+			w.WantWords(w.Want(http.StatusBadRequest, send(c[0], c[1])).Text(), "feature level 11")
 			if entries := applied() - before; entries != 0 {
 				t.Errorf("%s %s has added %d entries to the log, want none", c[0], c[1], entries)
 			}
